@@ -57,7 +57,10 @@ def _volumes(pod: ObjView, request: AdmissionRequest) -> Iterator[ObjView]:
     yield from pod["spec"].get("volumes", ())
     for name, _ in claims_of(pod):
         claim = request.reader.get("persistentvolumeclaims", request.namespace, name)
-        if volume := claim and request.reader.get("persistentvolumes", "", claim["spec"].get("volumeName", "")):
+        if not claim:
+            continue
+        volume = request.reader.get("persistentvolumes", "", claim["spec"].get("volumeName", ""))
+        if volume:
             yield volume["spec"]
 
 

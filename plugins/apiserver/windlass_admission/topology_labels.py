@@ -26,7 +26,8 @@ class TopologyLabels:
             return
         offered = labels_of(node)
         own = labels_of(request.old or request.obj)
-        if added := {key: offered[key] for key in TOPOLOGY_LABELS if key in offered and key not in own}:
+        added = {key: offered[key] for key in TOPOLOGY_LABELS if key in offered and key not in own}
+        if added:
             request.obj["metadata"]["labels"] = {**labels_of(request.obj), **added}
 
     def validate(self, request: AdmissionRequest) -> None:

@@ -138,9 +138,9 @@ class Audit:
 def _as_in_kubernetes(request: Attributes) -> Attributes:
     """Set a Namespace's namespace to its own name, and the name of a list or watch that selects one object."""
     if not request.name and request.verb in ("list", "watch"):
-        one = SELECTED_NAME.search(request.field_selector)
-        if one:
-            return request._replace(name=one[1])
+        selected = SELECTED_NAME.search(request.field_selector)
+        if selected:
+            return request._replace(name=selected[1])
     return (
         request._replace(namespace=request.name) if (request.group, request.resource) == ("", "namespaces") else request
     )

@@ -12,12 +12,13 @@ def address_warnings(holder: Any, *fields: str, path: str = "") -> list[str]:
 
     Lists are entered.
     """
-    return [
-        _warning(place, text, problem)
-        for field in fields
-        for place, text in values_at(holder, field.split("."), path)
-        if (problem := ambiguity(text.strip()))
-    ]
+    warnings = []
+    for field in fields:
+        for place, text in values_at(holder, field.split("."), path):
+            problem = ambiguity(text.strip())
+            if problem:
+                warnings.append(_warning(place, text, problem))
+    return warnings
 
 
 def _warning(path: str, address: str, problem: str) -> str:

@@ -89,7 +89,8 @@ def violations(spec: Spec, annotations: Mapping[str, str], level: str, minor: in
 
     Those of `baseline` come before those of `restricted`, each ordered by rule name.
     """
-    return [found for rule in _rules_of(level, minor) if (found := rule.check(spec, annotations))]
+    results = [rule.check(spec, annotations) for rule in _rules_of(level, minor)]
+    return [violation for violation in results if violation]
 
 
 @lru_cache

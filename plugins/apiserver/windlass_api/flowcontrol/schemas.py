@@ -96,11 +96,12 @@ class Classifier:
         self.levels = {obj["metadata"]["name"]: self._level(obj, all_shares) for obj in levels}
         schemas = _with_defaults(self._stored_schemas, SCHEMAS)
         schemas.sort(key=lambda obj: (obj["spec"]["matchingPrecedence"], obj["metadata"]["name"]))
-        self.schemas = {
-            obj["metadata"]["name"]: self._schema(obj, level)
-            for obj in schemas
-            if (level := self.levels.get(obj["spec"]["priorityLevelConfiguration"]["name"]))
-        }
+        usable = {}
+        for schema in schemas:
+            its_level = self.levels.get(schema["spec"]["priorityLevelConfiguration"]["name"])
+            if its_level:
+                usable[schema["metadata"]["name"]] = self._schema(schema, its_level)
+        self.schemas = usable
 
     def _level(self, obj: Obj, all_shares: int) -> Level:
         """Update a level in place, because its open requests still count."""

@@ -63,7 +63,10 @@ def candidate_addresses(network: Network, taken: Collection[str]) -> Iterator[st
     static_band = min(max(16, len(numbers) // 16), 256) if len(numbers) > 16 else 0
     address_type = type(network.network_address)
     for part in (numbers[static_band:], numbers[:static_band]):
-        yield from (text for number in _shuffled(part) if (text := str(address_type(number))) not in taken)
+        for number in _shuffled(part):
+            address = str(address_type(number))
+            if address not in taken:
+                yield address
 
 
 def candidate_node_ports(taken: Collection[str]) -> Iterator[str]:

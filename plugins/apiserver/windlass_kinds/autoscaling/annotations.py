@@ -70,7 +70,8 @@ def nested(metric: Part, side: str) -> Obj:
 def _nest(source: str, flat: Obj, side: str) -> Obj:
     if "metric" in flat or (side in flat and source != "object"):
         return flat
-    amounts = {amount: flat[name] for amount in AMOUNTS if (name := _amount_name(source, side, amount)) in flat}
+    flat_names = {amount: _amount_name(source, side, amount) for amount in AMOUNTS}
+    amounts = {amount: flat[name] for amount, name in flat_names.items() if name in flat}
     if side == "target":
         amounts["type"] = AMOUNTS[next(iter(amounts), "averageValue")]
         if source == "object" and "averageValue" in amounts and amounts.get("value") == "0":

@@ -58,8 +58,10 @@ class Budget:
             self.spend(len(value) // BYTES_PER_STEP + 1)
         elif isinstance(value, list | dict):
             self.spend(len(value) + 1)
-        elif (steps := getattr(value, "steps", None)) is not None:  # the parsed form of a string
-            self.spend(steps)
+        else:
+            steps = getattr(value, "steps", None)
+            if steps is not None:  # the parsed form of a string
+                self.spend(steps)
 
     def spend_size(self, value: object, times: int = 1) -> None:
         """Charge for a value and all of its contents, which is the cost of comparing it."""

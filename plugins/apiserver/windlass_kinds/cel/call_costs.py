@@ -56,7 +56,7 @@ class Operand(NamedTuple):
 
 def estimate_call(overloads: Sequence[Overload], operands: Sequence[Operand]) -> Estimate:
     """Return the highest estimate of the overloads that a call can use, without the cost of its operands."""
-    found = [rule(*operands) if (rule := _rule_for(overload)) else Estimate(1) for overload in overloads]
+    found = [rule(*operands) if rule else Estimate(1) for rule in map(_rule_for, overloads)]
     size = max((estimate.size for estimate in found if estimate.size is not None), default=None)
     return Estimate(
         max(estimate.cost for estimate in found),

@@ -154,7 +154,12 @@ def _select(node: Node, parts: list[Run]) -> Run:
 def _optional_select(node: Node, parts: list[Run]) -> Run:
     (operand,) = parts
     key_in = _field_name(node.value)
-    return lambda variables: lookup(value := operand(variables), key_in(value))
+
+    def run(variables: Scope) -> Any:
+        value = operand(variables)
+        return lookup(value, key_in(value))
+
+    return run
 
 
 def _has(node: Node, parts: list[Run]) -> Run:
@@ -181,14 +186,26 @@ def _item(container: Any, key: Any) -> Any:
 def _list(node: Node, items: list[Run]) -> Run:
     if all(part.kind == "literal" for part in node.parts):  # shared, because no function changes a list
         return _constant([part.value for part in node.parts])
-    return lambda variables: [value for item in items if (value := item(variables)) is not _OMITTED]
+
+    def run(variables: Scope) -> Any:
+        values = [item(variables) for item in items]
+        return [value for value in values if value is not _OMITTED]
+
+    return run
 
 
 def _map(_node: Node, parts: list[Run]) -> Run:
     pairs = list(zip(map(_key, parts[::2]), parts[1::2], strict=True))
-    return lambda variables: {
-        key(variables): value for key, item in pairs if (value := item(variables)) is not _OMITTED
-    }
+
+    def run(variables: Scope) -> Any:
+        entries = {}
+        for key, item in pairs:
+            value = item(variables)
+            if value is not _OMITTED:
+                entries[key(variables)] = value
+        return entries
+
+    return run
 
 
 def _construct(node: Node, parts: list[Run]) -> Run:

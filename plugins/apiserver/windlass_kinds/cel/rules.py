@@ -73,11 +73,11 @@ def compile_rules(schema: Schema, *, root: bool = False) -> Ruled | None:
 
 def _compile_node(schema: Schema, known: Type | None) -> Ruled | None:
     rules = tuple(_compile_rule(declared, known or DYN) for declared in schema.get(RULES) or ())
-    below = {
-        (keyword, name): ruled
-        for keyword, name, child, child_type in children(schema, known)
-        if (ruled := _compile_node(child, child_type)) is not None
-    }
+    below = {}
+    for keyword, name, child, child_type in children(schema, known):
+        ruled = _compile_node(child, child_type)
+        if ruled is not None:
+            below[keyword, name] = ruled
     if not rules and not below:
         return None
     fields = {name: ruled for (keyword, name), ruled in below.items() if keyword == "properties"}

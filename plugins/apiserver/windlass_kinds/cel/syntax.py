@@ -156,7 +156,9 @@ class _Parser:
 
     def _binary(self, lowest: int) -> Node:
         node = self._unary()
-        while (level := _PRECEDENCE.get(sign := self._token.text, -1)) >= lowest:
+        while _PRECEDENCE.get(self._token.text, -1) >= lowest:
+            sign = self._token.text
+            level = _PRECEDENCE[sign]
             terms = [node]
             positions: list[int] = []
             while self._token.text == sign and (not positions or sign in ("&&", "||")):

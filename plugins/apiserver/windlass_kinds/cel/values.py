@@ -169,7 +169,8 @@ def _equal_collections(first: Any, second: Any) -> bool:
     if not isinstance(second, kind) or len(first) != len(second):
         return False
     if type(first) is KeyedList:
-        first, second = first.by_key(first), first.by_key(second)
+        second = first.by_key(second)
+        first = first.by_key(first)
         return len(first) == len(second) and all(
             key in second and equal(item, second[key]) for key, item in first.items()
         )

@@ -45,7 +45,8 @@ PEM_TYPE = re.compile(rb"-----BEGIN (.*)-----")
 
 def validate_spec(spec: Mapping[str, Any]) -> Iterator[FieldError]:
     """Check a signing request's spec."""
-    if problem := _request_problem(base64.b64decode(spec.get("request") or "")):
+    problem = _request_problem(base64.b64decode(spec.get("request") or ""))
+    if problem:
         yield invalid("spec.request", "<certificate request>", problem)
     signer = spec.get("signerName") or ""
     yield from invalid_each("spec.signerName", signer, _signer_problems(signer))

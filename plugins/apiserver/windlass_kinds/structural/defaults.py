@@ -40,7 +40,8 @@ def defaults_of(structure: Structure) -> Defaults | None:
     """Return the defaults of a compiled schema, None when it has none."""
     own = dict(structure.defaults)
     inside = structure.items or structure.additional
-    fields = {name: found for name, part in structure.properties.items() if (found := defaults_of(part))}
+    of_properties = {name: defaults_of(part) for name, part in structure.properties.items()}
+    fields = {name: found for name, found in of_properties.items() if found}
     each = defaults_of(inside) if inside else None
     nullable = frozenset(name for name in own if structure.properties[name].nullable)
     return Defaults(own, nullable, fields, each) if own or fields or each else None

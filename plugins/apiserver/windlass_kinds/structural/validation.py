@@ -45,11 +45,11 @@ class CompiledSchema:
             for keyword, bound in schema.items()
             if keyword in _VALIDATORS and bound is not None
         ]
-        self._combined = {
-            keyword: [CompiledSchema(part) for part in (parts if keyword != "not" else [parts])]
-            for keyword in ("allOf", "anyOf", "oneOf", "not")
-            if (parts := schema.get(keyword))
-        }
+        self._combined: dict[str, list[CompiledSchema]] = {}
+        for keyword in ("allOf", "anyOf", "oneOf", "not"):
+            if schema.get(keyword):
+                parts = [schema[keyword]] if keyword == "not" else schema[keyword]
+                self._combined[keyword] = [CompiledSchema(part) for part in parts]
 
     @cached_property
     def _properties(self) -> "dict[str, CompiledSchema]":

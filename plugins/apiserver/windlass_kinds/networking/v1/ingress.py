@@ -209,9 +209,9 @@ def _validate_rule(rule: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-def _validate_path(one: Mapping[str, Any], path: str) -> list[FieldError]:
-    text = one.get("path") or ""
-    kind = one.get("pathType")
+def _validate_path(route: Mapping[str, Any], path: str) -> list[FieldError]:
+    text = route.get("path") or ""
+    kind = route.get("pathType")
     found: list[FieldError] = []
     if kind in ABSOLUTE_TYPES:
         if not text.startswith("/"):
@@ -220,7 +220,7 @@ def _validate_path(one: Mapping[str, Any], path: str) -> list[FieldError]:
         found += [invalid(f"{path}.path", text, f"cannot end with '{p}'") for p in NO_PATH_ENDS if text.endswith(p)]
     elif text and not text.startswith("/"):
         found.append(invalid(f"{path}.path", text, "must be an absolute path"))
-    return found + validate_backend(one.get("backend") or {}, f"{path}.backend")
+    return found + validate_backend(route.get("backend") or {}, f"{path}.backend")
 
 
 def validate_typed_reference(reference: Mapping[str, Any], path: str) -> list[FieldError]:

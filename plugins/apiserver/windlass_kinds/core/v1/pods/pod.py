@@ -139,7 +139,8 @@ class PodStrategy(Strategy):
         after = new.get("spec") or {}
         before = old.get("spec") or {}
         found = [] if after == before else validate_pod_spec_update(after, before, "spec")
-        if known := (old.get("status") or {}).get("qosClass"):
+        known = (old.get("status") or {}).get("qosClass")
+        if known:
             found += immutable("status.qosClass", new["status"].get("qosClass"), known)
         return [*found, *validate_annotations_update(new, old), *validate_state_transitions(new, old)]
 

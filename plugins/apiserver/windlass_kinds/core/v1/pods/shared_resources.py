@@ -20,7 +20,8 @@ def default_shared_resources(spec: Obj) -> None:
         return
     requests = resources.get("requests") or {}
     pages = {name: amount for name, amount in _huge_pages(containers_total(spec, "limits")) if name not in requests}
-    if limits := pages | (resources.get("limits") or {}):
+    limits = pages | (resources.get("limits") or {})
+    if limits:
         summed = {name: amount for name, amount in containers_total(spec, "requests").items() if name in SHAREABLE}
         resources.update(limits=limits, requests=limits | summed | requests)
 

@@ -58,12 +58,12 @@ def _special_range_problem(value: str) -> str:
 
 def validate_app_protocols(ports: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:
     """Check the `appProtocol` of each port."""
-    return [
-        error
-        for index, port in enumerate(ports)
-        if (name := port.get("appProtocol")) is not None
-        for error in invalid_each(f"{path}[{index}].appProtocol", name, validate_qualified_name(name))
-    ]
+    errors: list[FieldError] = []
+    for index, entry in enumerate(ports):
+        name = entry.get("appProtocol")
+        if name is not None:
+            errors += invalid_each(f"{path}[{index}].appProtocol", name, validate_qualified_name(name))
+    return errors
 
 
 class EndpointAddress(ObjectSchema):

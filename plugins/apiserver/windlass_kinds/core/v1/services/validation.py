@@ -201,7 +201,8 @@ def _validate_traffic(spec: Spec) -> list[FieldError]:
     if not is_balanced(spec):
         fields = ("allocateLoadBalancerNodePorts", "loadBalancerClass")
         found += [forbidden(f"spec.{name}", ONLY_BALANCED) for name in fields if spec.get(name) is not None]
-    elif (name := spec.get("loadBalancerClass")) is not None:
+    elif spec.get("loadBalancerClass") is not None:
+        name = spec["loadBalancerClass"]
         found += invalid_each("spec.loadBalancerClass", name, names.validate_qualified_name(name))
     return found
 

@@ -43,7 +43,8 @@ def validate_claim_spec(spec: Spec, path: str) -> list[FieldError]:
             found += _validate_data_source(spec[field], f"{path}.{field}")
     if len({_identity(spec.get(field)) for field in ("dataSource", "dataSourceRef")} - {None}) > 1:
         found.append(invalid(path, f"{path}.dataSource", "must match dataSourceRef"))
-    if namespace := (spec.get("dataSourceRef") or {}).get("namespace"):
+    namespace = (spec.get("dataSourceRef") or {}).get("namespace")
+    if namespace:
         found += checks.dns_label(namespace, f"{path}.dataSourceRef.namespace")
         if "dataSource" in spec:
             found.append(

@@ -88,7 +88,8 @@ def _validate_downward_reference(source: Spec, path: str) -> Errors:
     field = source.get("fieldRef") or {}
     if (field.get("apiVersion") or "v1") != "v1":
         yield invalid(f"{path}.fieldRef.apiVersion", field["apiVersion"], "must be v1")
-    if keyed := SUBSCRIPT.fullmatch(field.get("fieldPath") or ""):
+    keyed = SUBSCRIPT.fullmatch(field.get("fieldPath") or "")
+    if keyed:
         key = keyed["key"].lower() if keyed[1] == "annotations" else keyed["key"]
         yield from checks.qualified_name(key, f"{path}.fieldRef.fieldPath")
     reference = source.get("resourceFieldRef") or {}
@@ -167,7 +168,8 @@ def _validate_volume(volume: Spec, path: str) -> Errors:
     yield from checks.max_bytes(MAX_CSI_DRIVER)(csi.get("driver") or "", f"{path}.csi.driver")
     secret = (csi.get("nodePublishSecretRef") or {}).get("name")
     yield from checks.dns_subdomain(secret, f"{path}.csi.nodePublishSecretRef.name")
-    if template := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
+    template = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")
+    if template:
         yield from _validate_claim_template(template, f"{path}.ephemeral.volumeClaimTemplate")
     for index, item in enumerate((volume.get("downwardAPI") or {}).get("items") or ()):
         yield from _validate_downward_reference(item, f"{path}.downwardAPI.items[{index}]")

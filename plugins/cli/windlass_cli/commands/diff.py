@@ -69,7 +69,9 @@ def _compare(scope: Scope, result: ObjectResult) -> list[str]:
         live = {}
     merged = _comparable(result.object) if result.object else {}
     if (result.resource.group, result.kind) == ("", "Secret"):
-        live, merged = _masked(live, merged, "before"), _masked(merged, live, "after")
+        unmasked = live
+        live = _masked(unmasked, merged, "before")
+        merged = _masked(merged, unmasked, "after")
     name = "/".join(filter(None, (result.namespace, result.label)))
     before, after = (to_yaml(obj).splitlines() if obj else [] for obj in (live, merged))
     return list(difflib.unified_diff(before, after, f"live/{name}", f"merged/{name}", lineterm=""))

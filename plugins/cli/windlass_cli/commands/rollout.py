@@ -70,11 +70,13 @@ def status(scope: Scope, target: Target, workload: Obj, *, timeout: float, watch
         result = result_of(scope, target, workload["metadata"]["uid"], "configured")
         wait = functools.partial(wait_until_ready, timeout_seconds=timeout, report=click.echo)
         scope.connection.run_blocking(lambda client: wait(client, [result]))
-    elif (progress := progress_of(workload)).failed:
-        raise WindlassError(f"{target.label}: {progress.message}")
-    elif not progress.done:
-        click.echo(f"{target.label}: {progress.message}")
-        return
+    else:
+        progress = progress_of(workload)
+        if progress.failed:
+            raise WindlassError(f"{target.label}: {progress.message}")
+        if not progress.done:
+            click.echo(f"{target.label}: {progress.message}")
+            return
     click.echo(f'{target.kind.kind.lower()} "{target.name}" successfully rolled out')
 
 

@@ -72,7 +72,9 @@ def plan_status(
     conditions = _with(_conditions(deployment), _available(deployment, status), moment)
     conditions = _with(conditions, _progressing(deployment, status, new, age, progress), moment)
     failure = find_condition((new.get("status") or {}).get("conditions"), FAILURE) if new is not None else None
-    failure = failure or next((f for rs in all_sets if (f := get_condition(rs, FAILURE)) is not None), None)
+    if not failure:
+        failures = (get_condition(replica_set, FAILURE) for replica_set in all_sets)
+        failure = next((found for found in failures if found is not None), None)
     if failure is None:
         conditions = remove_condition(conditions, FAILURE)
     else:

@@ -105,7 +105,8 @@ class EndpointSliceController(KeyedController):
             return delay
         zones: dict[str, str] = {}
         async for pod in each(pods, ZONE_COST):
-            if node := self._nodes.get("", pod["spec"].get("nodeName") or ""):
+            node = self._nodes.get("", pod["spec"].get("nodeName") or "")
+            if node:
                 zones[node["metadata"]["name"]] = zone_of(node)
         nodes = self._nodes.list() if is_automatic(service) else []
         plan, why_no_hints = await compute(_plan, service, pods, zones, nodes, existing)

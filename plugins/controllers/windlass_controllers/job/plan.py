@@ -86,8 +86,10 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Ag
         _manage(plan, spec, counted, now, age)
         if is_gated(job):
             plan.create = []
-        elif (admitted := admitted_pods(job)) is not None:
-            _hold_back(plan, admitted - len(counted.active), conditions, age(str(started)))
+        else:
+            admitted = admitted_pods(job)
+            if admitted is not None:
+                _hold_back(plan, admitted - len(counted.active), conditions, age(str(started)))
         _watch_deadline(plan, spec, deadline_start(job, started), age)
     conditions = plan.status.pop("conditions", conditions)
     kept = {key: before[key] for key in ("completionTime",) if key in before}

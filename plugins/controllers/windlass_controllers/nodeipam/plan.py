@@ -77,8 +77,9 @@ def cluster_ranges(cidrs: Sequence[str]) -> list[ClusterRange]:
 
 def overlap(cidrs: Iterable[str], others: Iterable[str]) -> bool:
     """Return whether two nodes' ranges have an address in common."""
-    ranges = [[found for cidr in some if (found := _network(cidr))] for some in (cidrs, others)]
-    return any(a.version == b.version and a.overlaps(b) for a in ranges[0] for b in ranges[1])
+    ours = [network for network in map(_network, cidrs) if network]
+    theirs = [network for network in map(_network, others) if network]
+    return any(own.version == other.version and own.overlaps(other) for own in ours for other in theirs)
 
 
 def _network(cidr: str) -> Network | None:

@@ -78,10 +78,11 @@ class _Set:
 
 def plan_pods(stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, age: Age) -> StatefulPlan:
     """Return the next steps. `pods` are the owned pods; those whose names have no ordinal are ignored."""
-    held = {n: pod for pod in pods if (n := ordinal_of(stateful_set, pod)) is not None}
+    numbered = ((ordinal_of(stateful_set, pod), pod) for pod in pods)
+    held = {ordinal: pod for ordinal, pod in numbered if ordinal is not None}
     state = _Set(stateful_set["spec"], ordinals(stateful_set), held, revisions, age)
     plan = StatefulPlan()
-    waits = [wait for pod in held.values() if (wait := state.wait(pod))]
+    waits = [wait for wait in map(state.wait, held.values()) if wait]
     plan.again_seconds = min(waits, default=None)
     if _fill(state, plan) and _shrink(state, plan):
         _update(state, plan)

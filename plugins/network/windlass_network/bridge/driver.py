@@ -285,7 +285,8 @@ class BridgeDriver:
         def work(netlink: Any) -> None:
             host = self._host.read_routes(netlink, config)
             damage = self._host.find_conflict(host, config) or links.find_damage(netlink, plan)
-            if damage := damage or self._host.find_damage():
+            damage = damage or self._host.find_damage()
+            if damage:
                 raise NetworkDriverError(damage)
             if tunnel and index_of(tunnel.interface) is None:
                 raise NetworkDriverError(f"interface {tunnel.interface} no longer exists")

@@ -65,8 +65,10 @@ def enable_forwarding(state_dir: Path, versions: Iterable[int], links: Collectio
         names += [f"{conf}/all/accept_redirects"] if version == 4 else []
         # A forwarding host ignores router advertisements, and loses its default route, unless accept_ra is 2.
         closed = [link for link in links if _read(f"{conf}/{link}/forwarding") == "0"]
-        advertised = [name for link in closed if _read(name := f"{conf}/{link}/accept_ra") == "1"]
-        record.previous |= {name: value for name in (*names, *advertised) if (value := _read(name))}
+        accept_ra = [f"{conf}/{link}/accept_ra" for link in closed]
+        advertised = [name for name in accept_ra if _read(name) == "1"]
+        current = {name: _read(name) for name in (*names, *advertised)}
+        record.previous |= {name: value for name, value in current.items() if value}
         record.links = list(links)
         record.closed[str(version)] = closed
         state_dir.mkdir(parents=True, exist_ok=True)

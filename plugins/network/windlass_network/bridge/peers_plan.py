@@ -133,7 +133,9 @@ def plan_peers(
         for network in networks:
             if any(network.version == known.version and network.overlaps(known) for known in taken):
                 skipped.append(f"{peer.name}: {network} belongs to another node")
-            elif host is not None and (address := host.vital_address_in(str(network))):
+                continue
+            address = host.vital_address_in(str(network)) if host is not None else None
+            if address:
                 skipped.append(f"{peer.name}: {network} contains {address}, an address of the host or of its gateway")
             elif mode == VXLAN:
                 routes.append(PeerRoute(str(network), str(network.network_address), tunnel_mac(peer.name), str(remote)))

@@ -122,7 +122,7 @@ class Attachments:
 
     def records(self) -> list[Record]:
         """Return all records."""
-        return [record for path in self._directory.glob("[!.]*.json") if (record := _read(path))]
+        return [record for record in map(_read, self._directory.glob("[!.]*.json")) if record]
 
     def save(self, record: Record) -> None:
         """Write a record. It must survive a power failure, because the leases of `host-local` do."""

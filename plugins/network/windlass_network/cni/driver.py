@@ -155,7 +155,8 @@ class CniDriver:
         """Return the node's bridge, after recording it; '' if it has none."""
         record = self._directory() / "bridge"
         recorded = record.read_text() if record.exists() else ""
-        if bridge := recorded or self._bridge_for("" if self._conf_dir else self._load().bridge):
+        bridge = recorded or self._bridge_for("" if self._conf_dir else self._load().bridge)
+        if bridge:
             with IPRoute() as netlink:
                 links.check_owner(netlink, bridge, self._ready()[0].state_dir)
                 if links.is_foreign(netlink, bridge):

@@ -93,12 +93,12 @@ class Backends:
                 if wait_seconds_of(service) and not any(any(_ready(endpoint_slice)) for endpoint_slice in slices)
                 else _ready
             )
-            return [
-                (address, found)
-                for endpoint_slice in slices
-                if (found := _number(endpoint_slice, port))
-                for address in usable(endpoint_slice)
-            ]
+            endpoints: list[tuple[str, int]] = []
+            for endpoint_slice in slices:
+                target_port = _number(endpoint_slice, port)
+                if target_port:
+                    endpoints += [(address, target_port) for address in usable(endpoint_slice)]
+            return endpoints
         if spec.get("clusterIP") == "None" and not spec.get("ports") and isinstance(number, int):
             return [(address, number) for endpoint_slice in slices for address in _ready(endpoint_slice)]
         self._warn(ingress, "ServicePortNotFound", f"service {key} has no TCP port {wanted}")

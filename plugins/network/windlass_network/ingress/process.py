@@ -123,8 +123,10 @@ class NginxProcess:
             if self.problem:
                 log.error("nginx_not_loaded", error=self.problem, retry_seconds=RETRY_SECONDS)
                 await first(self._requested.wait(), self._clock.sleep(RETRY_SECONDS))
-            elif (master := self.master()) and await first(_exit_of(master), self._requested.wait()) == {0}:
-                log.warning("nginx_ended", pid=master)
+            else:
+                master = self.master()
+                if master and await first(_exit_of(master), self._requested.wait()) == {0}:
+                    log.warning("nginx_ended", pid=master)
 
     async def stop(self) -> None:
         """Terminate nginx."""

@@ -76,10 +76,10 @@ def _versions(cluster: Cluster, plan: IngressPlan) -> Mapping[str, Version]:
     for site in plan.sites:
         for location in site.locations:
             locations[location.ingress].add(location)
+    by_key = {key_of(ingress): ingress for ingress in cluster.ingresses}
     return {
         key: (key, repr((ingress.get("spec"), ingress["metadata"].get("annotations"))), frozenset(locations[key]))
-        for ingress in cluster.ingresses
-        if (key := key_of(ingress))
+        for key, ingress in by_key.items()
     }
 
 

@@ -80,7 +80,7 @@ class LoadBalancerController:
         self._services.add_index("node-port", lambda service: ports_of(service["spec"], "nodePort"))
         self._nodes.add_index("balancer-node-ip", node_ips)
         self._nodes.add_index("balancer-release", lambda node: ["earlier"] if reads_only_annotations(node) else [])
-        self._services.add_index("balancer-sharing", lambda service: [key] if (key := sharing_key(service)) else [])
+        self._services.add_index("balancer-sharing", _sharing_keys)
         self._allocated: dict[str, dict[str, Obj]] = {}
         """The Services that each address was allocated to, as of that moment. The informer may not show that yet."""
         self._queue = WorkQueue(context.clock)
@@ -338,3 +338,8 @@ def _eligibility(node: Obj) -> tuple[list[list[str]], list[str], bool]:
 
 def _request(service: Obj) -> tuple[Any, ...]:
     return service["spec"], sharing_key(service), requested_addresses(service)
+
+
+def _sharing_keys(service: Obj) -> list[str]:
+    key = sharing_key(service)
+    return [key] if key else []

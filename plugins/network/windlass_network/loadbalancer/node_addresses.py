@@ -53,7 +53,8 @@ def choose_node_addresses(service: ObjView, nodes: Sequence[ObjView]) -> list[st
     spec = service["spec"]
     families = spec.get("ipFamilies") or ("IPv4",)
     found = [ip for node in nodes for ip in internal_ips(node) if ("IPv6" if ":" in ip else "IPv4") in families]
-    if requested := canonical_ip(spec.get("loadBalancerIP") or ""):
+    requested = canonical_ip(spec.get("loadBalancerIP") or "")
+    if requested:
         if requested not in found:
             raise AllocationError(
                 f"spec.loadBalancerIP {requested} is not the address of a ready Node, and no pool is configured"

@@ -109,7 +109,9 @@ class NftablesProxy:
             with _no_collections():
                 plan = await asyncio.to_thread(self._plan, {key: services[key] for key in ordered})
                 taken = await self._rebuild(plan.rendered)
-            former, self._frontends, self._ports = self._frontends, plan.frontends, plan.ports
+            former = self._frontends
+            self._frontends = plan.frontends
+            self._ports = plan.ports
             await self._forget_flows(former, plan.frontends, everywhere=True)
             return [*plan.problems, *taken, *await self._loopback.replace(plan.sockets)]
 
@@ -172,7 +174,8 @@ class NftablesProxy:
                 plan.ports[key] = ports, listeners
                 frontends, plan.sockets[key], in_use = plan_node_ports(key, frontends, listeners, node)
                 problems += in_use
-            plan.frontends[key], plan.rendered[key] = frontends, render(frontends)
+            plan.frontends[key] = frontends
+            plan.rendered[key] = render(frontends)
             plan.problems += problems
         return plan
 

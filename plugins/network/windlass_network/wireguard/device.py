@@ -94,7 +94,7 @@ class KernelDevice:
             peers = [peer for part in wireguard.info(self._name) for peer in part.get_attr("WGDEVICE_A_PEERS") or ()]
         return {
             peer.get_attr("WGPEER_A_PUBLIC_KEY").decode(): Session(
-                Endpoint(found["addr"], found["port"]) if (found := peer.get_attr("WGPEER_A_ENDPOINT")) else None,
+                _endpoint_of(peer),
                 peer.get_attr("WGPEER_A_RX_BYTES"),
                 peer.get_attr("WGPEER_A_LAST_HANDSHAKE_TIME")["tv_sec"],
             )
@@ -173,3 +173,8 @@ def _hex(key: str) -> str:
 def _endpoint(text: str) -> Endpoint | None:
     address, _, port = text.rpartition(":")
     return Endpoint(address.strip("[]"), int(port)) if address else None
+
+
+def _endpoint_of(peer: Any) -> Endpoint | None:
+    found = peer.get_attr("WGPEER_A_ENDPOINT")
+    return Endpoint(found["addr"], found["port"]) if found else None

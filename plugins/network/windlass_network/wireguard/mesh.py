@@ -93,7 +93,8 @@ class Mesh:
         assert published is not None
         report = replace(published.report, port=site.port, is_private=site.is_private)
         own = self._own = replace(published, report=report, address=site.config.node_ip if published.address else "")
-        self._setting, self._addresses = setting, _own_addresses(site, servers)
+        self._addresses = _own_addresses(site, servers)
+        self._setting = setting
         self.peers = plan_peers(own, nodes, host, servers, site.config.cluster_cidrs)
         self._filter(own, host)
         if not self.key.private:
@@ -180,7 +181,8 @@ class Mesh:
         device = self._device
         if device is None or self._own is None:
             return
-        self._sessions, allowed = device.sessions(), allowed_ranges(self.peers)
+        self._sessions = device.sessions()
+        allowed = allowed_ranges(self.peers)
         for key in self._sessions.keys() - {peer.report.key for peer in self.peers}:
             device.remove_peer(key)
         self._paths = {peer.name: self._paths.get(peer.name) or Path() for peer in self.peers}
@@ -229,11 +231,11 @@ class Mesh:
 
     def report(self, now: float) -> Report:
         """Return what the other nodes need to know."""
-        direct = [
-            (peer, path.working)
-            for peer in self.peers
-            if (path := self._paths.get(peer.name)) and path.working and not path.working.is_relayed
-        ]
+        direct = []
+        for peer in self.peers:
+            path = self._paths.get(peer.name)
+            if path and path.working and not path.working.is_relayed:
+                direct.append((peer, path.working))
         is_relay = self._own is not None and self._own.is_relay
         seen = {peer.name: list(at) for peer, at in direct if is_relay and at.address not in peer.report.addresses}
         relays = sorted(peer.name for peer, _ in direct if peer.is_relay and self._paths[peer.name].is_up(now))

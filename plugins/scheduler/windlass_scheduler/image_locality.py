@@ -24,7 +24,11 @@ class ImageLocality:
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`."""
-        shares = [(image, share) for image in pod.requirements.images if (share := nodes.image_share(image))]
+        shares = []
+        for image in pod.requirements.images:
+            share = nodes.image_share(image)
+            if share:
+                shares.append((image, share))
         if not shares:
             return None
         present_bytes = np.zeros(nodes.size, dtype=np.float64)

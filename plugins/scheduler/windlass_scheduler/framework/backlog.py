@@ -74,9 +74,8 @@ class BacklogQueue(SchedulingQueue):
         """Return the pods that may fit to the unschedulable set, and yield each: by priority, and then by arrival."""
         while self._shelved and self._freed:
             rows = [table.rows[name] for name in self._freed if name in table.rows]
-            found = [
-                queued for row in rows for shelf in self._shelves.values() if (queued := shelf.first_fit(table, row))
-            ]
+            fits = [shelf.first_fit(table, row) for row in rows for shelf in self._shelves.values()]
+            found = [queued for queued in fits if queued]
             if not found:
                 break
             yield self._return(min(found, key=lambda queued: (-queued.pod.priority, queued.sequence)))

@@ -49,7 +49,8 @@ def option_errors(registrations: Sequence[SchedulerPluginRegistration], config: 
     for registration in registrations:
         reported: set[str] = set()
         for path, profile in profiles.items():
-            if own := (profile.get("plugins") or {}).get(registration.name):
+            own = (profile.get("plugins") or {}).get(registration.name)
+            if own:
                 found = _table_errors(registration, {**general.get(registration.name, {}), **own})
                 table = f"[plugins.config.{SECTION}{path}.plugins.{registration.name}]"
                 yield from (f"{table} {error}" for error in found if error not in reported)

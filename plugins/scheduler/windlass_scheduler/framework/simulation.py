@@ -70,7 +70,8 @@ class TableSimulation:
         table = self._table
         if resource == PODS_RESOURCE:
             amounts = (table.allowed_pods - table.pod_counts)[: table.size].tolist()
-        elif (index := table.resources.get(resource)) is not None:
+        elif resource in table.resources:
+            index = table.resources[resource]
             amounts = (table.allocatable[index] - table.requested[index])[: table.size].tolist()
         else:
             amounts = [0] * table.size

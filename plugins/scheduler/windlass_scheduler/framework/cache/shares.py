@@ -57,7 +57,12 @@ def subtract_shares(used: Counts, resource: str, pods: Sequence[PodInfo]) -> Non
 
 
 def _holders(resource: str, pods: Sequence[PodInfo]) -> list[PodInfo]:
-    return [pod for pod in pods if (share := pod.requirements.device_share) and share.resource == resource]
+    holders = []
+    for pod in pods:
+        share = pod.requirements.device_share
+        if share and share.resource == resource:
+            holders.append(pod)
+    return holders
 
 
 def free_shares(used: Counts, allocatable: Counts, in_use: Counts) -> Counts:

@@ -25,7 +25,8 @@ NOT_REQUIRED = "volume.kubernetes.io/node-expansion-not-required"
 def is_pending(claim: Obj) -> bool:
     """Return whether a claim waits for a node to expand it. Older resizers set only the condition. Pure."""
     status = claim.get("status") or {}
-    if state := (status.get(STATUSES) or {}).get("storage"):
+    state = (status.get(STATUSES) or {}).get("storage")
+    if state:
         return state in ("NodeResizePending", "NodeResizeInProgress")
     return find_condition(status.get("conditions"), PENDING) is not None
 

@@ -127,8 +127,10 @@ class Drill:
 
     async def gather_roles(self):
         """Give all roles to the machine of ZooKeeper's leader, and return it."""
-        while (roles := await self.roles())["manager"] != roles["ZooKeeper"]:
+        roles = await self.roles()
+        while roles["manager"] != roles["ZooKeeper"]:
             await machines("run", roles["manager"], "restart", "manager")
+            roles = await self.roles()
         patch = {"status": {"conditions": [{"type": ANNOUNCED_BY, "message": f"machine{roles['ZooKeeper']}"}]}}
         options = ["--namespace=kube-system", "--subresource=status", f"--patch={json.dumps(patch)}"]
         await asyncio.to_thread(kubectl, "patch", "service/windlass-api", *options)

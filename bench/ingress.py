@@ -39,7 +39,8 @@ prefix, port, *backends = sys.argv[1:]
 hosts = ["localhost", *(f"host-{number}.example.org" for number in range(199))]
 sites = [Site(host, [Location("/", False, Backend(f"default.{host}.80"))]) for host in hosts]
 plan = IngressPlan(sites, {f"default.{host}.80": backends for host in hosts}, {})
-nginx, listen = Nginx(pathlib.Path(prefix), SystemClock()), Listen("127.0.0.1", int(port))
+nginx = Nginx(pathlib.Path(prefix), SystemClock())
+listen = Listen("127.0.0.1", int(port))
 is_static = not hasattr(nginx, "lua_modules")
 error = asyncio.run(nginx.test(render(plan, listen) if is_static else render(plan, listen, nginx.lua_modules)))
 if is_static:

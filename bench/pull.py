@@ -103,7 +103,8 @@ def pull_with_windlass(root, registry, image):
 
     def reported_seconds():
         events = cluster.get("events", "-n", "default")["items"]
-        assert not (failed := [event["message"] for event in events if "Failed to pull" in event["message"]]), failed
+        failed = [event["message"] for event in events if "Failed to pull" in event["message"]]
+        assert not failed, failed
         found = (re.match(r"Successfully pulled .* in ([\d.]+)s", event["message"]) for event in events)
         return next((float(match[1]) for match in found if match), None)
 

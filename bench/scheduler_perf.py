@@ -149,6 +149,11 @@ class TimedScheduler(Scheduler):
             self.spent += time.process_time() - start
 
 
+def has_work(scheduler: Scheduler) -> bool:
+    counts = scheduler.queue.statistics()
+    return bool(counts["active"] or counts["in_flight"])
+
+
 async def run(workload: Workload, registrations: Sequence[Any] = REGISTRATIONS) -> tuple[float, float]:
     """Return decisions per second of deciding, and pods per second of everything in this process."""
     api = Api()
@@ -157,10 +162,7 @@ async def run(workload: Workload, registrations: Sequence[Any] = REGISTRATIONS) 
     scheduler = TimedScheduler(api, api, api, clock=SystemClock(), registrations=registrations, config={})  # type: ignore[arg-type]
     task = asyncio.create_task(scheduler.run())
     try:
-        while (
-            scheduler.table.node_count < workload.nodes
-            or (waiting := scheduler.queue.statistics())["active"] + waiting["in_flight"]
-        ):
+        while scheduler.table.node_count < workload.nodes or has_work(scheduler):
             await asyncio.sleep(0.05)
         scheduler.spent = 0.0
         start = time.perf_counter()

@@ -112,7 +112,8 @@ class ChrootDriver:
 
     async def list_pod_sandboxes(self) -> Sequence[SandboxStatus]:
         """List all sandboxes."""
-        return [found for directory in self._sandboxes.iterdir() if (found := sandbox_status(directory)) is not None]
+        statuses = map(sandbox_status, self._sandboxes.iterdir())
+        return [status for status in statuses if status is not None]
 
     # -- containers
 

@@ -36,13 +36,13 @@ def is_directory(path: Path) -> bool:
     return path.is_dir() and not path.is_symlink()
 
 
-def are_equal(one: Path, other: Path) -> bool:
+def are_equal(path: Path, other: Path) -> bool:
     """Return whether two files have the same content, or two links the same target."""
     with suppress(OSError):
-        if one.is_symlink() or other.is_symlink():
-            return one.readlink() == other.readlink()
+        if path.is_symlink() or other.is_symlink():
+            return path.readlink() == other.readlink()
         filecmp.clear_cache()
-        return filecmp.cmp(one, other, shallow=False)
+        return filecmp.cmp(path, other, shallow=False)
     return False
 
 

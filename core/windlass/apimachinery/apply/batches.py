@@ -34,6 +34,11 @@ def rank(manifest: Manifest) -> int:
     return {NAMESPACE: 0, CRD: 1}.get((manifest.api_version, manifest.kind), 2)
 
 
+def deletion_order(manifests: Iterable[Manifest]) -> list[Manifest]:
+    """Return the objects in the reverse of the order in which they are applied."""
+    return sorted(manifests, key=rank)[::-1]
+
+
 def resources_by_kind(api_version: str, entries: Iterable[Obj]) -> dict[str, Resource]:
     """Return the resources among the discovery entries of an API version, without subresources."""
     group, _, version = api_version.rpartition("/")
@@ -75,6 +80,13 @@ def desired_state(obj: Obj, ignored_labels: Collection[str] = ()) -> Obj:
     labels = metadata.get("labels") or {}
     metadata["labels"] = {key: value for key, value in labels.items() if key not in ignored_labels}
     return {**obj, "metadata": metadata, "status": None}
+
+
+def update_action(before: Obj | None, applied: Obj, ignored_labels: Collection[str] = ()) -> str:
+    """Return `unchanged` or `configured` for an object that existed. One that was not read counts as changed."""
+    if before and desired_state(before, ignored_labels) == desired_state(applied, ignored_labels):
+        return "unchanged"
+    return "configured"
 
 
 def reports_absence(error: ApiError, manifest: Manifest) -> bool:

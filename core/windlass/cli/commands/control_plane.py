@@ -18,16 +18,16 @@ import click
 from windlass.cli import running_plugins
 from windlass.cli.local import api_access
 from windlass.cli.local.api import REPORTS, ApiConnection, admin_context
-from windlass.cli.local.cluster import LOOPBACK, LocalCluster, changed_options
+from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, LOOPBACK, LocalCluster, changed_options
 from windlass.cli.local.command_lines import arguments
 from windlass.cli.local.control_plane import (
     GRACE_SECONDS,
-    MANAGER_LEASE,
     ROLLBACK_GRACE_SECONDS,
     close_apiserver,
     recover_records,
     start_apiserver,
     start_manager,
+    wait_for_manager,
 )
 from windlass.cli.local.datadir import CORE_ENTRIES, PREEXISTING, DataDir
 from windlass.cli.local.identities import issue_control_plane
@@ -40,7 +40,7 @@ from windlass.cli.local.processes.location import check_not_moved_live
 from windlass.cli.local.processes.records import check_python
 from windlass.cli.local.processes.table import ProcessTable
 from windlass.cli.local.purge import purge_data_dir
-from windlass.cli.local.ready import LeaseRenewal, export_line, ready_line, wait_for_apiserver, wait_until
+from windlass.cli.local.ready import export_line, ready_line, wait_for_apiserver
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_processes
@@ -52,7 +52,6 @@ from windlass.version import needs_full_install
 APISERVER = "apiserver"
 MANAGER = "manager"
 PROCESSES = (APISERVER, MANAGER)
-CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs"})
 CREATED_ENTRIES = frozenset(
     {
         *CORE_ENTRIES,
@@ -271,8 +270,7 @@ def _wait(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable, sin
     with closing(ApiConnection(cluster.server, admin_context(data_dir))) as api:
         wait_for_apiserver(api, processes)
         if since is not None:
-            lease = LeaseRenewal(api, MANAGER_LEASE, since)
-            wait_until(lease.has_happened, processes, MANAGER, goal=lambda: "elect a leader")
+            wait_for_manager(api, processes, since)
 
 
 def _restart(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:

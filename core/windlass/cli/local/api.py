@@ -1,4 +1,8 @@
-"""Blocking requests to the local cluster. They ignore the shell's proxy variables, as the cluster's processes do."""
+"""Blocking requests to the local cluster. They ignore the shell's proxy variables, as the cluster's processes do.
+
+The HTTP client is `BlockingConnection`, as for a kubeconfig's `BlockingReader`. Only the handling of failures differs:
+a server that is down is normal while a cluster starts, so `ApiConnection` tries the next one and raises no error.
+"""
 
 import ssl
 from collections import deque

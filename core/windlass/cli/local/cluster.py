@@ -15,6 +15,8 @@ from windlass.store.managed import MANAGED
 SERVICE_CIDR = "10.96.0.0/12"
 SERVICE_CIDRS = (SERVICE_CIDR,)
 LOOPBACK = "127.0.0.1"
+CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs"})
+"""The options for which `up` refers to `windlass restart` while the cluster runs."""
 FORMAT_VERSION = 1
 """The version of the data directory's format. Release 0.1.0 wrote version 1 without recording it."""
 

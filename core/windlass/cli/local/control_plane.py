@@ -1,13 +1,16 @@
 """Start and stop the API server and the manager."""
 
 from collections.abc import Collection
+from datetime import datetime
 
+from windlass.cli.local.api import ApiConnection
 from windlass.cli.local.cluster import LOOPBACK, LocalCluster
 from windlass.cli.local.command_lines import apiserver_options, command_line, manager_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.preflight import is_port_free
 from windlass.cli.local.processes.location import check_not_live_copy
 from windlass.cli.local.processes.table import ProcessTable
+from windlass.cli.local.ready import LeaseRenewal, wait_until
 from windlass.errors import ConfigError
 from windlass.serving import handover
 
@@ -77,3 +80,9 @@ def start_manager(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTa
     # A controller may run a command, as windlass-backups runs `windlass backup`.
     environment = {**cluster.environment_in(data_dir), "WINDLASS_DATA_DIR": str(data_dir.root.absolute())}
     processes.start("manager", command, environment)
+
+
+def wait_for_manager(api: ApiConnection, processes: ProcessTable, since: datetime) -> None:
+    """Wait until a manager has renewed the leader's Lease after `since`. Raises WindlassError."""
+    lease = LeaseRenewal(api, MANAGER_LEASE, since)
+    wait_until(lease.has_happened, processes, "manager", goal=lambda: "elect a leader")

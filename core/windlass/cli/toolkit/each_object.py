@@ -56,7 +56,7 @@ class EachObject:
         """Delete the objects in the reverse of the order in which they are applied."""
         self._params = {"propagationPolicy": "Background"}
         defined = [defined for manifest in manifests for defined in batches.defined_types(manifest.obj)]
-        ordered = sorted(manifests, key=batches.rank)[::-1]
+        ordered = batches.deletion_order(manifests)
         # The objects of a CRD that is already deleted are absent, not mistyped.
         remaining = [item for item in ordered if (item.api_version, item.kind) not in defined or await self._find(item)]
         return await self._run([remaining], self._delete, dry_run=dry_run)
@@ -130,10 +130,7 @@ class EachObject:
         ]
         if applied["metadata"].get("deletionTimestamp"):
             warnings.append(batches.BEING_DELETED)
-        if not before:
-            action = "created"
-        else:
-            action = "unchanged" if batches.desired_state(before) == batches.desired_state(applied) else "configured"
+        action = batches.update_action(before, applied) if before else "created"
         if "dryRun" not in self._params:
             self._defined.update(batches.defined_types(applied))
             result = replace(result, uid=applied["metadata"].get("uid", ""))

@@ -15,11 +15,12 @@ from windlass.apimachinery.apply.batches import (
     POLL_SECONDS,
     defined_types,
     deleted_uid,
-    desired_state,
+    deletion_order,
     partial_check_warning,
     placed_object,
     rank,
     resources_by_kind,
+    update_action,
     warnings_in,
 )
 from windlass.apimachinery.parsing.manifests import Manifest
@@ -113,7 +114,7 @@ class Batch:
         """Delete the objects in the reverse of the order in which they are applied. `kept` says why some may stay."""
         for manifest in manifests:
             self._note_definition(manifest, manifest.obj)
-        return await self._each(sorted(manifests, key=rank)[::-1], partial(self._delete, kept))
+        return await self._each(deletion_order(manifests), partial(self._delete, kept))
 
     async def _each(self, manifests: Sequence[Manifest], process: Callable[[Result], Awaitable[None]]) -> list[Result]:
         for manifest in manifests:
@@ -167,8 +168,7 @@ class Batch:
         if response.status == 201:
             result.action = "created"
         else:
-            same = before and desired_state(before, RECORDS) == desired_state(applied, RECORDS)
-            result.action = "unchanged" if same else "configured"
+            result.action = update_action(before, applied, RECORDS)
         if membership.warning and self._is_worth_a_warning(result, membership):
             result.warnings.append(membership.warning)
         if applied["metadata"].get("deletionTimestamp"):

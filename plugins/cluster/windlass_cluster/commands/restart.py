@@ -8,7 +8,7 @@ import click
 
 from windlass.cli.connection import connect, kubeconfig_options
 from windlass.cli.hints import directory_hint
-from windlass.cli.local.cluster import changed_options
+from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, changed_options
 from windlass.cli.local.command_lines import Options, arguments
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.plugins import load_checked_plugins
@@ -28,7 +28,7 @@ from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
 
-CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})
+CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
 """The options whose change a restart can apply."""
 
 

@@ -12,7 +12,7 @@ from click.core import ParameterSource
 
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.api_access import ApiAccess
-from windlass.cli.local.cluster import LOOPBACK, SERVICE_CIDR, changed_options
+from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, LOOPBACK, SERVICE_CIDR, changed_options
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address, check_store_url, with_file_choices
@@ -403,7 +403,7 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
                 "--max-pods may change; stop the pods first with `windlass down`"
             )
         running -= {ZOOKEEPER, *daemon_names(processes)}  # what `down --keep-pods --keep-store` leaves
-    if running and changed <= {"config", "plugins_dirs"}:
+    if running and changed <= CHANGEABLE_BY_RESTART:
         raise ConfigError(
             "the cluster is running with another configuration; pass the same options to `windlass restart`"
         )

@@ -4,11 +4,15 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 
-from windlass.cli.local.control_plane import GRACE_SECONDS, MANAGER_LEASE, start_apiserver, start_manager
+from windlass.cli.local.control_plane import (
+    GRACE_SECONDS,
+    start_apiserver,
+    start_manager,
+    wait_for_manager,
+)
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import report
 from windlass.cli.local.processes.records import ZOOKEEPER
-from windlass.cli.local.ready import LeaseRenewal, wait_until
 from windlass.errors import WindlassError
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
@@ -109,8 +113,7 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers
         wait_for_api(Api.of(cluster, data_dir), processes, for_pods=cluster.has_agents)
     elif name == "manager":
         start_manager(cluster, data_dir, processes)
-        lease = LeaseRenewal(Api.of_agent(cluster, data_dir), MANAGER_LEASE, since)
-        wait_until(lease.has_happened, processes, name, goal=lambda: "elect a leader")
+        wait_for_manager(Api.of_agent(cluster, data_dir), processes, since)
     else:
         (member,) = (member for member in members(cluster, data_dir) if member.process == name)
         start_agent(cluster, data_dir, member, processes, drivers)

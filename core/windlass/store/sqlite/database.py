@@ -62,9 +62,8 @@ def connect(path: Path) -> sqlite3.Connection:
         connection.execute("PRAGMA secure_delete = FAST")
         (page_bytes,) = connection.execute("PRAGMA page_size").fetchone()
         connection.execute(f"PRAGMA wal_autocheckpoint = {AUTOMATIC_CHECKPOINT_BYTES // page_bytes}")
-        connection.execute(
-            "PRAGMA temp_store = MEMORY"
-        )  # else a statement of many rows creates a file for its undo log
+        # Otherwise a statement of many rows creates a file for its undo log.
+        connection.execute("PRAGMA temp_store = MEMORY")
     except sqlite3.Error:
         connection.close()
         raise

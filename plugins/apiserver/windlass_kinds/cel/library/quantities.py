@@ -74,9 +74,8 @@ def _as_integer(quantity: Quantity) -> int:
 
 @overload("asApproximateFloat() -> double", on=QUANTITY)
 def _as_float(quantity: Quantity) -> float:
-    return float(str(quantity.digits)) * float(
-        f"1e{quantity.scale}"
-    )  # unlike an int, a string can overflow to infinity
+    # Unlike an int, a string can overflow to infinity.
+    return float(str(quantity.digits)) * float(f"1e{quantity.scale}")
 
 
 def _add(first: Quantity, second: Quantity | int, sign: int) -> Quantity:

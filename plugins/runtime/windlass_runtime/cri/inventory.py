@@ -58,14 +58,16 @@ class Inventory:
         known = () if filters else list(self._sandboxes)
         listed = await self.listed_sandboxes(**filters)
         self._forget(set(known) - {entry.id for entry in listed})
-        return [status for entry in listed if (status := await self._sandbox(entry))]
+        statuses = [await self._sandbox(entry) for entry in listed]
+        return [status for status in statuses if status]
 
     async def containers(self, **filters: str) -> list[ContainerStatus]:
         """Return the statuses of the containers that match."""
         known = () if filters else list(self._containers)
         listed = await self.listed_containers(**filters)
         self._forget(set(known) - {entry.id for entry in listed})
-        return [status for entry in listed if (status := await self._container(entry))]
+        statuses = [await self._container(entry) for entry in listed]
+        return [status for status in statuses if status]
 
     def running(self) -> list[ContainerStatus]:
         """Return the containers that are known to run, without a call."""

@@ -120,7 +120,9 @@ def _check_daemon(endpoint: str, context: PrerequisitesContext) -> Iterator[Find
     if not _is_local(endpoint):
         detail = f"the Docker daemon at {endpoint} is on another machine, and a node needs a local one"
         yield Finding(Level.FAILED, CHECK, detail, f"unset {VARIABLE}, or use --runtime process")
-    elif isinstance(error := _connection_error(endpoint), PermissionError):
+        return
+    error = _connection_error(endpoint)
+    if isinstance(error, PermissionError):
         fix = AS_ROOT if os.geteuid() else "check the socket's permissions and security policy"
         yield Finding(Level.FAILED, CHECK, f"permission denied on Docker's socket {endpoint}", fix)
     elif error:
@@ -131,9 +133,11 @@ def _check_daemon(endpoint: str, context: PrerequisitesContext) -> Iterator[Find
         detail = f"without {lacking(Ability.POD_NETWORK)}, pods on Docker would have no network"
         fix = AS_ROOT if os.geteuid() else f"{remedy()}, or use --runtime hollow to simulate containers"
         yield Finding(Level.FAILED, CHECK, detail, fix)
-    elif (files := files_with_hooks(context.cdi_directories)) or context.thorough or context.image_registries:
-        # The shell's proxy is no reason to expect one in the daemon.
-        yield from _inspect(endpoint, RegistrySettings.from_config(context, {}), files)
+    else:
+        files = files_with_hooks(context.cdi_directories)
+        if files or context.thorough or context.image_registries:
+            # The shell's proxy is no reason to expect one in the daemon.
+            yield from _inspect(endpoint, RegistrySettings.from_config(context, {}), files)
 
 
 def _read_info(endpoint: str) -> dict[str, Any]:

@@ -205,7 +205,10 @@ class MonitorLink:
     async def _supervise(self, connection: socket.socket) -> None:
         """Log the monitor's problems, and replace it when it exits, unless another driver has done that."""
         with connection:
-            while (message := (await receive(connection))[0]).startswith(monitor.PROBLEM):
+            while True:
+                message, _descriptors = await receive(connection)
+                if not message.startswith(monitor.PROBLEM):
+                    break
                 container_id, _, problem = message.removeprefix(monitor.PROBLEM).decode(errors="replace").partition(" ")
                 log.warning("container_monitor_failed", container=container_id, error=problem)
         self._connection = None

@@ -70,8 +70,10 @@ def fork_child(
     terminal = -1
     problem = b""
     with reports:  # exec closes the other end
-        while (received := receive(reports, 4096, 1))[0]:
-            message, descriptors = received
+        while True:
+            message, descriptors = receive(reports, 4096, 1)
+            if not message:
+                break
             if descriptors:
                 terminal = descriptors[0]
             else:

@@ -176,8 +176,10 @@ async def start_exec(
         for descriptor in theirs:
             os.close(descriptor)
     problem = b"the command's helper process exited unexpectedly"
-    while (received := await receive(responses))[0]:
-        message, descriptors = received
+    while True:
+        message, descriptors = await receive(responses)
+        if not message:
+            break
         if descriptors:
             ours = {descriptors[0]: "stdout"}
             our_stdin = descriptors[0]

@@ -11,7 +11,8 @@ from windlass.objects import find_condition
 from windlass_diagnosis import Check, Problem
 from windlass_queues.jobs import admission_of, is_finishing
 from windlass_queues.names import QUEUES, Reason, queue_name
-from windlass_queues.status import FAR_BACK, PARTLY, QUEUED_TEXT, job_key, waiting_jobs
+from windlass_queues.status import FAR_BACK, job_key, waiting_jobs
+from windlass_queues.wait_records import recorded_wait
 
 _ERRORS: dict[str, str] = {
     Reason.NO_QUEUE: "Create the Queue, or submit the work again with one from `windlass queues`.",
@@ -33,12 +34,12 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
     condition = admission_of(job)
     reason = condition.get("reason", "")
     message = condition.get("message", "")
-    partly_queued = QUEUED_TEXT.fullmatch(message.removeprefix(f"{PARTLY} "))
+    partly_queued = recorded_wait(condition)
     if job["spec"].get("suspend"):
         cause = "The Job is suspended, and its Queue does not resume it."
         yield Problem("Suspended", cause, "Set `spec.suspend` to false.", severity="warning")
     elif partly_queued:
-        yield _problem("rest of the Job", partly_queued["reason"], partly_queued["message"])
+        yield _problem("rest of the Job", partly_queued.reason, partly_queued.message)
     elif condition.get("status") == "False" and (reason != Reason.REJECTED or cluster.age(job) >= SETTLE_SECONDS):
         place = await _place(job, cluster) if message.startswith(FAR_BACK) else FAR_BACK
         yield _problem("Job", reason, message.replace(FAR_BACK, place, 1))
@@ -47,9 +48,9 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
 async def examine_pod(pod: Obj, _cluster: Any) -> AsyncIterator[Problem]:
     """Yield the same for a pod that is queued by itself."""
     condition = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
-    queued = QUEUED_TEXT.fullmatch(condition.get("message", ""))
+    queued = recorded_wait(condition)
     if queued and not pod["spec"].get("nodeName"):
-        yield _problem("pod", queued["reason"], queued["message"])
+        yield _problem("pod", queued.reason, queued.message)
 
 
 def _problem(kind: str, reason: str, message: str) -> Problem:

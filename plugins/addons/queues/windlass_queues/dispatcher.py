@@ -13,7 +13,7 @@ from windlass.errors import WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo, Simulation
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, SchedulerHandle
-from windlass_queues.gangs import Plan, Queue, Wait
+from windlass_queues.gangs import Plan, Queue, StopCause, Wait
 from windlass_queues.jobs import has_same_shape, is_externally_managed, is_finishing
 from windlass_queues.members import IMPLICIT_QUEUE, has_guarantees, is_lingering
 from windlass_queues.models import model_of
@@ -301,8 +301,8 @@ class Dispatcher:
         for slot in plan.start:
             changed[slot.gang.uid].nominated += slot.placements
             changed[slot.gang.uid].nominated_at = now
-        for slot, message in plan.stop.items():
-            changed[slot.gang.uid].stop(slot.placements, message)
+        for slot, cause in plan.stop.items():
+            changed[slot.gang.uid].stop(slot.placements, cause)
         stopped = {slot.gang.uid for slot in plan.stop}
         for workload in changed.values():
             if workload.uid not in stopped:  # its reading still has the pending pods
@@ -338,7 +338,7 @@ class Dispatcher:
         reading = workload.reading
         is_replacing = workload.is_gang and reading.placed
         if workload.is_job and not (reading.keeps_pods or is_replacing or workload.nominated) and reading.pending:
-            workload.to_delete |= {pod.uid: "" for pod in reading.pending}
+            workload.to_delete |= {pod.uid: StopCause() for pod in reading.pending}
             self._read(workload, now)
 
 

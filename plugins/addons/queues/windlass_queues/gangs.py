@@ -38,6 +38,15 @@ class Wait(NamedTuple):
 
     reason: Reason
     message: str
+    is_behind_reserved_nodes: bool = False
+    """Whether a wait for its turn is due to a reservation of nodes, and not to that of a limit."""
+
+
+class StopCause(NamedTuple):
+    """Why pods are deleted. The message is empty for a pod that never ran."""
+
+    message: str = ""
+    is_preemption: bool = False
 
 
 @dataclass(eq=False)
@@ -180,10 +189,10 @@ class Repair(NamedTuple):
 
 @dataclass(slots=True)
 class Plan:
-    """What to start and to stop, with a message. `waits` are by UID, and those of the gangs behind them by line."""
+    """What to start and to stop, and why. `waits` are by UID, and those of the gangs behind them by line."""
 
     start: list[Slot] = field(default_factory=list)
-    stop: dict[Slot, str] = field(default_factory=dict)
+    stop: dict[Slot, StopCause] = field(default_factory=dict)
     waits: dict[str, Wait] = field(default_factory=dict)
     reserved: list[Slot] = field(default_factory=list)
     wanted_nodes: set[str] = field(default_factory=set)

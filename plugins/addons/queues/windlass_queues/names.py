@@ -13,8 +13,6 @@ RESTART = "windlass.dev/restart-gang"
 PLUGIN = "Queues"
 PROMOTE_AFTER_SECONDS = 6 * 3600
 LOWER_PRIORITY = "LowerPriority"
-PREEMPTED = "preempted"
-"""How the reason for stopping a gang begins if it is a preemption."""
 SYSTEM_NAMESPACE = "kube-system"
 
 

@@ -15,7 +15,8 @@ from windlass_queues.amounts import Amounts, format_amounts, parse_amounts, thou
 from windlass_queues.jobs import admission_of, has_terminated, is_finishing
 from windlass_queues.members import IMPLICIT_QUEUE, granted_priorities
 from windlass_queues.names import QUEUES, default_queue, is_granted, queue_name
-from windlass_queues.status import QUEUED_TEXT, job_key, waiting_jobs
+from windlass_queues.status import job_key, waiting_jobs
+from windlass_queues.wait_records import recorded_wait
 
 MODEL_LABEL = "nvidia.com/gpu.product"
 READY = "Ready"
@@ -85,9 +86,9 @@ def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterato
             continue
         queue = queue_name(pod) or default_queue(queues, pod["metadata"]["namespace"])
         entry = {"queue": queue or IMPLICIT_QUEUE, "job": job_key(pod), "kind": "Pod"}
-        queued = QUEUED_TEXT.fullmatch(condition.get("message", ""))
+        queued = recorded_wait(condition)
         if queued:
-            yield entry | queued.groupdict()
+            yield entry | queued._asdict()
         elif queue is None:  # otherwise its Job has the entry
             yield entry | {key: condition.get(key, "") for key in ("reason", "message")}
 

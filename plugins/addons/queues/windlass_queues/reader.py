@@ -8,7 +8,7 @@ from windlass import ObjView
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
 from windlass_queues import jobs
-from windlass_queues.gangs import Gang, Repair, Slot, Wait
+from windlass_queues.gangs import Gang, Repair, Slot, StopCause, Wait
 from windlass_queues.names import Reason, default_queue, restarts_as_gang
 from windlass_queues.rules import Rules
 from windlass_queues.workloads import Reading, Workload
@@ -53,7 +53,8 @@ class Reader:
         self._sort_pods()
         stopped = self._check_placed() if workload.is_job and reading.placed else None
         if stopped:
-            workload.stop(*stopped)
+            placements, message = stopped
+            workload.stop(placements, StopCause(message))
             self._sort_pods()
         missing = self._size() - len(reading.placed)
         self._check_nominations(missing)
@@ -78,7 +79,7 @@ class Reader:
         reading = self._reading
         is_stopping = workload.is_job and jobs.is_stopping(self._obj)
         is_deleted = is_being_deleted(self._obj)
-        to_delete: dict[str, str] = {}
+        to_delete: dict[str, StopCause] = {}
         pending: list[PodInfo] = []
         placed: list[Placement] = []
         leaving: list[Placement] = []
@@ -92,7 +93,7 @@ class Reader:
                 else:
                     stuck.append(placement)
             elif is_stopping or pod.uid in workload.to_delete:
-                to_delete[pod.uid] = workload.to_delete.get(pod.uid, "")
+                to_delete[pod.uid] = workload.to_delete.get(pod.uid, StopCause())
                 leaving.append(placement)
             elif is_deleted:
                 leaving.append(placement)
@@ -108,7 +109,7 @@ class Reader:
         leaving = [placement for placement in leaving if placement.node_name]
         if leaving:
             reading.leaving = [Slot(self._gang([pod for pod, _ in leaving]), leaving, self._now, self._now)]
-        reasons = [to_delete[pod.uid] for pod, _ in leaving if pod.uid in to_delete]
+        reasons = [to_delete[pod.uid].message for pod, _ in leaving if pod.uid in to_delete]
         if self._is_gang and reasons:
             reading.stopping = Wait(Reason.STOPPING, max(reasons) or "its pods are being deleted")
 

@@ -1,7 +1,6 @@
 """Reads a Queue's history from its status, and computes the statuses of Queues and Jobs after a plan. Pure."""
 
 import math
-import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import NamedTuple
@@ -15,6 +14,7 @@ from windlass_queues.gangs import Queue, Wait
 from windlass_queues.jobs import admission_of, past_seconds, seconds_of
 from windlass_queues.members import IMPLICIT_QUEUE
 from windlass_queues.names import LOWER_PRIORITY, PROMOTE_AFTER_SECONDS
+from windlass_queues.wait_records import WaitRecord
 from windlass_queues.workloads import Workload
 
 HALF_LIFE_SECONDS = 24 * 3600
@@ -23,10 +23,6 @@ MAX_PLACE_IN_JOB = 20
 """Each start changes the place of every Job behind it, so only the first Jobs are updated with theirs."""
 FAR_BACK = f"behind place {MAX_PLACE_IN_JOB}"
 MAX_MESSAGE_LENGTH = 500
-QUEUED = "queued"
-PARTLY = "further pods are"
-QUEUED_TEXT = re.compile(rf"{QUEUED} \((?P<reason>\w+)\): (?P<message>.*)", re.DOTALL)
-"""Finds the reason and the message in a result of `queued_text`."""
 
 
 class Waiter(NamedTuple):
@@ -46,6 +42,11 @@ class Waiter(NamedTuple):
         line = "among the pods without a Queue" if queue == IMPLICIT_QUEUE else f'in Queue "{queue}"'
         return f"{position} {line}: {self.wait.message}"[:MAX_MESSAGE_LENGTH]
 
+    @property
+    def record(self) -> WaitRecord:
+        """The wait, for a condition whose own reason is taken."""
+        return WaitRecord(self.wait.reason.value, self.message)
+
 
 def pod_message(waiter: Waiter) -> str:
     """Return what a pod shows while it waits."""
@@ -53,12 +54,7 @@ def pod_message(waiter: Waiter) -> str:
     name = waiter.workload.obj["metadata"]["name"]
     if waiter.workload.is_job:
         return f'its Job waits in Queue "{queue}"; see `windlass why job/{name}`'
-    return queued_text(waiter)
-
-
-def queued_text(waiter: Waiter) -> str:
-    """Return a wait with its reason, for a condition whose own reason is taken."""
-    return f"{QUEUED} ({waiter.wait.reason}): {waiter.message}"
+    return waiter.record.for_pod()
 
 
 def job_key(job: ObjView) -> str:
@@ -104,7 +100,7 @@ def updated_job(workload: Workload, waiter: Waiter | None, now: datetime) -> Obj
     if workload.reading.running:
         message = f'started by Queue "{workload.reading.queue}"'
         if waiter is not None and not workload.is_gang:
-            message = f"{PARTLY} {queued_text(waiter)}"
+            message = waiter.record.for_started_job()
         condition = {"status": "True", "reason": "Started", "message": message}
     elif waiter is not None:
         condition = {"status": "False", "reason": waiter.wait.reason.value, "message": waiter.message}

@@ -13,7 +13,7 @@ from windlass import ObjView
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
 from windlass_kinds.objects.workloads import admitted_pods
 from windlass_queues import jobs
-from windlass_queues.gangs import Gang, Repair, Slot, Wait
+from windlass_queues.gangs import Gang, Repair, Slot, StopCause, Wait
 from windlass_queues.names import is_gang
 
 
@@ -59,8 +59,8 @@ class Workload:
     nominated_at: float = 0.0
     is_dormant: bool = False
     """Whether nominated pods did not come, as in the Job's own back-off. It takes no turn until one does."""
-    to_delete: dict[str, str] = field(default_factory=dict)
-    """Why each of these pods is to be deleted, by UID. The text is empty for a pod that never ran."""
+    to_delete: dict[str, StopCause] = field(default_factory=dict)
+    """Why each of these pods is to be deleted, by UID."""
     overdue: list[ObjView] = field(default_factory=list)
     """A member's leaving pods whose grace period is to be limited, because guaranteed work waits."""
     backoff: Wait | None = None
@@ -90,13 +90,13 @@ class Workload:
         self.retry_at = now + min(first_seconds * 2 ** min(self.attempts, 16), max_seconds)
         self.attempts += 1
 
-    def stop(self, placements: Sequence[Placement], message: str) -> None:
+    def stop(self, placements: Sequence[Placement], cause: StopCause) -> None:
         """Give up running or nominated pods. A gang loses all."""
         uids = {pod.uid for pod, _ in placements}
         self.nominated = (
             [] if self.is_gang else [placement for placement in self.nominated if placement.pod.uid not in uids]
         )
-        self.to_delete |= {pod.uid: message for pod, _ in self.reading.placed if self.is_gang or pod.uid in uids}
+        self.to_delete |= {pod.uid: cause for pod, _ in self.reading.placed if self.is_gang or pod.uid in uids}
 
     def wanted_pods(self) -> int:
         """Return up to how many pods the Job controller should create."""

@@ -15,10 +15,10 @@ from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.scheduler import SchedulerHandle
 from windlass_kinds.objects.workloads import admitted_pods
 from windlass_queues import status
-from windlass_queues.gangs import Gang, Plan
+from windlass_queues.gangs import Gang, Plan, StopCause
 from windlass_queues.jobs import is_admitted, is_externally_managed, is_finishing, is_stopping
 from windlass_queues.members import IMPLICIT_QUEUE, limited_grace_seconds
-from windlass_queues.names import IN_LINE, PREEMPTED, QUEUES
+from windlass_queues.names import IN_LINE, QUEUES
 from windlass_queues.planning.backlog import Backlog
 from windlass_queues.status import MAX_LISTED_JOBS, Waiter
 from windlass_queues.tracker import JOB_INDEX, Tracker, is_newer
@@ -171,9 +171,9 @@ class Writer:
                 workload.obj = written
         pods = self._tracker.pods.by_index(JOB_INDEX, workload.uid) if workload.is_job else [workload.obj]
         to_delete = [pod for pod in pods if pod["metadata"]["uid"] in workload.to_delete and not is_being_deleted(pod)]
-        reasons = workload.to_delete
+        causes = workload.to_delete
         writes: list[Write] = [
-            partial(self._withdraw, workload, pod, reasons[pod["metadata"]["uid"]]) for pod in to_delete
+            partial(self._withdraw, workload, pod, causes[pod["metadata"]["uid"]]) for pod in to_delete
         ]
         writes += [partial(self._limit_grace, pod) for pod in workload.overdue]
         workload.overdue = []  # each sync finds them again
@@ -181,7 +181,7 @@ class Writer:
             raise ConflictError("a pod was not deleted")
         del self._tracker.unwritten[workload.uid]
 
-    async def _withdraw(self, workload: Workload, pod: ObjView, reason: str) -> None:
+    async def _withdraw(self, workload: Workload, pod: ObjView, cause: StopCause) -> None:
         """Delete a pod. It loses its finalizer first, so that the Job controller does not count it as a failure."""
         client = self._handle.client
         metadata = pod["metadata"]
@@ -190,12 +190,12 @@ class Writer:
             kept = [name for name in finalizers if name != JOB_FINALIZER]
             patch = {"metadata": {"resourceVersion": metadata["resourceVersion"], "finalizers": kept or None}}
             await client.patch(PODS, metadata["name"], patch, metadata["namespace"])
-        is_reported = reason and not self._handle.is_offline
+        is_reported = cause.message and not self._handle.is_offline
         if is_reported:
-            await self._mark_disrupted(metadata, reason)
+            await self._mark_disrupted(metadata, cause)
         await client.delete(PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
         if is_reported:
-            self.recorder.event(workload.obj, "Normal", "Requeued" if workload.is_job else "Preempted", reason)
+            self.recorder.event(workload.obj, "Normal", "Requeued" if workload.is_job else "Preempted", cause.message)
 
     async def _limit_grace(self, pod: ObjView) -> None:
         metadata = pod["metadata"]
@@ -204,10 +204,10 @@ class Writer:
             PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"], grace_period_seconds=seconds
         )
 
-    async def _mark_disrupted(self, metadata: ObjView, message: str) -> None:
+    async def _mark_disrupted(self, metadata: ObjView, cause: StopCause) -> None:
         """Put the reason into the pod, which is where the history finds it."""
-        reason = "PreemptionByScheduler" if message.startswith(PREEMPTED) else "Requeued"
-        condition = {"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message}
+        reason = "PreemptionByScheduler" if cause.is_preemption else "Requeued"
+        condition = {"type": "DisruptionTarget", "status": "True", "reason": reason, "message": cause.message}
         condition["lastTransitionTime"] = rfc3339(self._handle.clock.now())
         patch = {"metadata": {"uid": metadata["uid"]}, "status": {"conditions": [condition]}}
         await self._handle.client.patch(

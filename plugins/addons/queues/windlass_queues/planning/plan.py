@@ -17,9 +17,9 @@ from functools import cache
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.cluster_view import Placement, Simulation
 from windlass_queues.amounts import describe, thousandths
-from windlass_queues.gangs import Gang, Key, Plan, Queue, Repair, Slot, Wait
+from windlass_queues.gangs import Gang, Key, Plan, Queue, Repair, Slot, StopCause, Wait
 from windlass_queues.jobs import has_same_shape
-from windlass_queues.names import IN_LINE, PREEMPTED, Reason
+from windlass_queues.names import IN_LINE, Reason
 from windlass_queues.planning.backlog import Backlog
 from windlass_queues.planning.devices import scattered
 from windlass_queues.planning.order import Order, Turn, borrowers, cheapest_first
@@ -31,7 +31,6 @@ MAX_RESERVATIONS = 8
 MAX_LISTED_NODES = 4
 LATEST_SHOWN_SECONDS = 2**33
 """A deadline may end beyond the years that a timestamp can have."""
-_RESERVED = "the free capacity is reserved for a Job ahead of it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,14 +101,14 @@ class _Planner:
             self._plan.start.append(timeline.start(gang, result))
             self._order.claim(gang)
         elif repair.may_stop:
-            self._stop(repair.running, f"it lacks {gang.size} of its pods, which cannot start: {result}")
+            self._stop(repair.running, StopCause(f"it lacks {gang.size} of its pods, which cannot start: {result}"))
         else:
             later = try_place(self._simulation, gang.pods(), timeline.leaving)
             if not isinstance(later, str):
                 timeline.reserve(gang, later, timeline.leaving)
 
-    def _stop(self, slot: Slot, message: str) -> None:
-        self._plan.stop[slot] = message
+    def _stop(self, slot: Slot, cause: StopCause) -> None:
+        self._plan.stop[slot] = cause
         self._timeline.stop(slot)
         self._order.claimed[slot.gang.queue].subtract(slot.gang.amounts)
 
@@ -193,6 +192,10 @@ class _Planner:
             return Wait(Reason.TURN, f"{message}, which waits for running work without an activeDeadlineSeconds")
         return Wait(Reason.TURN, f"{message}; a short enough activeDeadlineSeconds lets a Job start sooner")
 
+    def _reserved_nodes_wait(self) -> Wait:
+        wait = self._turn_wait("the free capacity is reserved for a Job ahead of it")
+        return Wait(wait.reason, wait.message, is_behind_reserved_nodes=True)
+
     def _place(self, gang: Gang, nodes: Sequence[str] | None) -> Wait | None:
         """Start a gang where it delays no reservation, or return what it waits for."""
         timeline = self._timeline
@@ -202,13 +205,13 @@ class _Planner:
         while True:
             at_most = timeline.allowance(gang)
             if at_most and not timeline.may_fit(gang, nodes, at_most):
-                return self._turn_wait(_RESERVED)
+                return self._reserved_nodes_wait()
             if not self._deferred:
                 break
             self._search(self._deferred.popleft())
         result = self._simulation.place(gang.pods(), at_most)
         if isinstance(result, str):
-            return self._turn_wait(_RESERVED) if at_most else gang.capacity_wait
+            return self._reserved_nodes_wait() if at_most else gang.capacity_wait
         self._plan.start.append(timeline.start(gang, result))
         return None
 
@@ -234,7 +237,7 @@ class _Planner:
         victims, placements = found
         for slot in victims:
             cause = "has work of a higher priority" if slot in own else "needs its guaranteed share"
-            self._stop(slot, f'{PREEMPTED}, because Queue "{gang.queue}" {cause}')
+            self._stop(slot, StopCause(f'preempted, because Queue "{gang.queue}" {cause}', is_preemption=True))
         reserved = timeline.reserve(gang, placements, timeline.leaving).slot
         self._plan.waits[gang.uid] = Wait(Reason.PREEMPTION, f"waits for pods to terminate on {_nodes(reserved)}")
         return True
@@ -267,7 +270,7 @@ class _Planner:
             exceeded = timeline.exceeded(gang)
             if not any(key in slot.gang.charges for slot in timeline.reserved for key in exceeded):
                 timeline.reserve_limits(gang)
-        elif (wait.reason is Reason.CAPACITY or wait.message.startswith(_RESERVED)) and self._reserve_nodes(gang):
+        elif (wait.reason is Reason.CAPACITY or wait.is_behind_reserved_nodes) and self._reserve_nodes(gang):
             return
         self._order.cutoffs[gang.line] = timeline.shorter_deadline(gang) if wait.reason is Reason.TURN else 0
 

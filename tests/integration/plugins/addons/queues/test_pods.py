@@ -5,6 +5,7 @@ import pytest
 from tests.support import device_claims
 from tests.support.queues import LABEL, QUEUES, job, queue
 from windlass.apis.resources import PODS
+from windlass.client import Client
 from windlass.errors import ForbiddenError
 from windlass.objects import find_condition
 
@@ -108,7 +109,16 @@ def test_a_pod_cannot_escape_its_queue(lab):
             attempt()
 
 
-def test_a_borrowing_pod_is_preempted_and_one_without_a_grant_uses_no_guarantee(lab):
+def test_a_borrowing_pod_is_preempted_and_one_without_a_grant_uses_no_guarantee(lab, monkeypatch):
+    conditions = []
+    patch = Client.patch
+
+    def record(client, resource, name, body, *arguments, **options):
+        if name == "borrower" and "status" in body:
+            conditions.extend(body["status"].get("conditions", ()))
+        return patch(client, resource, name, body, *arguments, **options)
+
+    monkeypatch.setattr(Client, "patch", record)
     lab.cluster.apply(queue("a", guaranteed={"cpu": "8"}))
     lab.submit(pod("borrower", "a", {"cpu": "4"}))
     runs(lab, "borrower")
@@ -117,6 +127,7 @@ def test_a_borrowing_pod_is_preempted_and_one_without_a_grant_uses_no_guarantee(
     lab.submit(job("owner", "b", pods=2))
     lab.runs("owner", 2)
     assert [one["metadata"]["labels"].get("job-name") for one in lab.pods()] == ["owner"] * 2
+    assert find_condition(conditions, "DisruptionTarget")["reason"] == "PreemptionByScheduler"
 
 
 def test_nothing_is_reserved_behind_a_server_that_never_ends(lab):

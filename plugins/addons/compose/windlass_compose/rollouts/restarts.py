@@ -96,8 +96,18 @@ def _run_seconds(status: Obj, age: Age) -> float:
 
 def _is_later_start(pod: Obj, status: Obj, deployment: Obj) -> bool:
     """Return whether a reboot or an eviction has started a container again. Its dependencies may not be back yet."""
-    progress = find_condition((deployment.get("status") or {}).get("conditions"), "Progressing") or {}
-    replica_set = (get_controller_of(pod) or {}).get("name")
-    is_rolled_out = progress.get("reason") == "NewReplicaSetAvailable" and f'"{replica_set}"' in progress["message"]
-    is_replacement = is_rolled_out and pod["metadata"]["creationTimestamp"] > progress["lastUpdateTime"]
+    rolled_out_at = _rolled_out_at(deployment, (get_controller_of(pod) or {}).get("name"))
+    is_replacement = rolled_out_at is not None and pod["metadata"]["creationTimestamp"] > rolled_out_at
     return bool(is_replacement or status.get("restartCount"))
+
+
+def _rolled_out_at(deployment: Obj, replica_set: str | None) -> str | None:
+    """Return when the rollout of a ReplicaSet completed, or None if the Deployment does not report that."""
+    progress = find_condition((deployment.get("status") or {}).get("conditions"), "Progressing") or {}
+    if progress.get("reason") != "NewReplicaSetAvailable":
+        return None
+    # The condition may be left from the previous rollout, and a new revision's first pod would then count as a
+    # replacement. Kubernetes' Deployment status names the ReplicaSet nowhere but in this message.
+    if f'"{replica_set}"' not in progress["message"]:
+        return None
+    return str(progress["lastUpdateTime"])

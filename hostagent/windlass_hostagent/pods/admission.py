@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import Protocol
 
 from windlass import Obj
-from windlass.apimachinery.meta import is_sidecar, labels_of
+from windlass.apimachinery.meta import get_condition, is_sidecar, labels_of
 from windlass.objects import is_extended
 from windlass.plugin.interfaces.cluster_view import HostPort, Taint, Toleration
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
@@ -20,7 +20,7 @@ from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.rules.declared_features import required_for_scheduling
-from windlass_kinds.rules.extended_resources import extended_claim_mappings
+from windlass_kinds.rules.extended_resources import CLASS_PREFIX, extended_claim_mappings
 from windlass_kinds.rules.node_selection import matches_node
 from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
 
@@ -28,6 +28,7 @@ NODE_AFFINITY = "NodeAffinity"
 TAINT_TOLERATION = "TaintToleration"
 DEPENDS_ON_NODE = (NODE_AFFINITY, TAINT_TOLERATION)
 """The reasons that an outdated Node object can cause."""
+NEEDS_SCHEDULER = "Only the scheduler allocates a DeviceClass's devices, so replace nodeName with a nodeSelector"
 OS_LABEL = "kubernetes.io/os"
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - compared with, never listened on
 
@@ -90,6 +91,19 @@ def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, 
         if amount and used + amount > capacity:
             return _out_of(name, amount, used, capacity)
     return None
+
+
+def missing_resource_warning(pod: Obj, allocatable: Mapping[str, str], node: Obj | None) -> str:
+    """Return a warning if a pod has bypassed the scheduler, and requests extended resources that the node lacks.
+
+    It runs without them, as it does on a kubelet.
+    """
+    if get_condition(pod, "PodScheduled") or extended_claim_mappings(pod):
+        return ""
+    offered = {*allocatable, *(node or {}).get("status", {}).get("capacity", ())}
+    wanted = {name for name, amount in pod_requests(pod["spec"]).items() if amount and is_extended(name)}
+    missing = ", ".join(sorted(wanted - offered))
+    return f"The pod starts without {missing}, which this node does not offer. {NEEDS_SCHEDULER}" if missing else ""
 
 
 def _host_ports(pod: Obj) -> list[HostPort]:
@@ -167,8 +181,9 @@ def _failed(predicate: str, detail: str) -> TerminationReason:
 
 
 def _out_of(resource: str, requested: int, used: int, capacity: int) -> TerminationReason:
+    hint = f". {NEEDS_SCHEDULER}" if resource.startswith(CLASS_PREFIX) else ""
     return TerminationReason(
         f"OutOf{resource}",
         f"Pod was rejected: Node didn't have enough resource: {resource}, "
-        f"requested: {requested}, used: {used}, capacity: {capacity}",
+        f"requested: {requested}, used: {used}, capacity: {capacity}{hint}",
     )

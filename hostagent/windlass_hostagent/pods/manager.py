@@ -16,7 +16,13 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pod_fields import priority_of
-from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, undeclared, unsupported
+from windlass_hostagent.pods.admission import (
+    DEPENDS_ON_NODE,
+    missing_resource_warning,
+    rejection_of,
+    undeclared,
+    unsupported,
+)
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.features import declared_features
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
@@ -179,6 +185,8 @@ class PodManager:
         worker = worker_class(self._context, pod, self.probes, self._announcer, sandboxes)
         if rejection is not None:
             worker.fail(replace(rejection, is_rejection=True))
+        elif warning := missing_resource_warning(pod, self._context.allocatable, self._context.node):
+            self._context.event(pod, "Warning", "ResourceNotAllocated", warning)
         self._workers[uid] = worker
         name = key_of(pod)
         earlier = self._static.get(name)

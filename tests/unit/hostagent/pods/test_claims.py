@@ -132,3 +132,20 @@ async def test_the_claim_for_extended_resources_is_prepared_and_shows_its_health
     assert status["extendedResourceClaimStatus"]["resourceClaimName"] == "c"
     health = {"name": resource, "resources": [{"resourceID": "driver/pool/a", "health": "Healthy"}]}
     assert status["containerStatuses"][0]["allocatedResourcesStatus"] == [health]
+
+
+@pytest.mark.parametrize(
+    ("resource", "phase", "is_explained"),
+    [
+        ("example.com/gpu", "Running", True),
+        ("deviceclass.resource.kubernetes.io/gpu", "Failed", True),
+        ("example.com/licence", "Running", False),
+    ],
+)
+async def test_a_pod_that_bypasses_the_scheduler_shows_why_it_has_no_device(box, resource, phase, is_explained):
+    box.context.node = {"metadata": {"name": "n1"}, "status": {"capacity": {"example.com/licence": "1"}}}
+    container = {"name": "main", "image": "app:1", "resources": {"requests": {resource: "1"}}}
+    box.api.put(PODS, make_pod(containers=[container]))
+    await box.advance(5)
+    assert box.api.stored("pods", "web")["status"]["phase"] == phase
+    assert any("replace nodeName" in event[2] for event in box.recorder.events) is is_explained

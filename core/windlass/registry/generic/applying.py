@@ -11,7 +11,15 @@ import orjson
 
 from windlass.aio.fairness import offload
 from windlass.apimachinery.apply import envelope
-from windlass.apimachinery.apply.applying import Applied, Conflict, ConflictsError, apply, conflict_message, created
+from windlass.apimachinery.apply.applying import (
+    Applied,
+    Conflict,
+    ConflictsError,
+    apply,
+    conflict_message,
+    created,
+    manager_text,
+)
 from windlass.apimachinery.apply.envelope import Envelope
 from windlass.apimachinery.apply.fieldset import paths, recursive_difference
 from windlass.apimachinery.apply.managers import APPLY, Writer, equal_except_times
@@ -33,6 +41,7 @@ from windlass.registry.options import Body, Patch, RequestContext, Target, Writt
 
 CONFLICT_CAUSE = "FieldManagerConflict"
 KUBECTL = "kubectl"
+WINDLASS_APPLY = "windlass-apply"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 MAX_LAST_APPLIED = 256 * 1024
 """Kubernetes' limit for the total size of an object's annotations."""
@@ -132,9 +141,28 @@ class _Merge:
         except ConflictsError as error:
             client_side = self._client_side_fields(old)
             left = [found for found in error.conflicts if found.path not in client_side]
+            if self._context.manager == WINDLASS_APPLY:
+                left = self._conflicts_after_defaults(left, old, attempt(force=True).obj, entries)
             if left:
                 raise _conflict_error(left) from None
             return attempt(force=True)
+
+    def _conflicts_after_defaults(
+        self, conflicts: Sequence[Conflict], old: Obj, merged: Obj, entries: Sequence[dict[str, Any]]
+    ) -> list[Conflict]:
+        """Leave out the conflicts over atomic values, such as a `fieldRef`, that only lack their defaults.
+
+        Kubernetes reports those, so `windlass apply` would fail on the very file that kubectl has applied. An owner
+        that uses server-side apply keeps its field, or its own next apply would fail instead.
+        """
+        kind = self._target.kind
+        same = set(paths(_unchanged(self._shape, old, decode_over(kind, merged, old).obj)))
+        protected = {
+            manager_text(entry)
+            for entry in entries
+            if entry["operation"] == APPLY or entry["apiVersion"] != kind.api_version
+        }
+        return [found for found in conflicts if found.text in protected or found.path not in same]
 
     def _client_side_fields(self, old: Obj) -> set[str]:
         """Return the fields that kubectl may take over: set by its client-side apply and unchanged since."""

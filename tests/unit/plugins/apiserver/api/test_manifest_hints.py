@@ -1,6 +1,7 @@
 """The manifests endpoint's hints, and its conflicts with other field managers."""
 
 import pytest
+import yaml
 
 from tests.unit.plugins.apiserver.api.test_manifests import CRD, NAMESPACE, URL, send, widget
 from windlass.client.manifests import _encode
@@ -196,3 +197,21 @@ async def test_the_file_does_not_replace_an_autoscaler_or_kubectl(api):
     await change(api, "kubectl", replicas=7)
     assert (await hint_for(api, DEPLOYMENT)).startswith("kubectl has set spec.replicas; remove that from the file")
     assert (await api.get(WEB))["spec"]["replicas"] == 7
+
+
+@pytest.mark.parametrize(
+    ("source", "other"),
+    [
+        ("fieldRef: {fieldPath: metadata.name}", "fieldRef: {fieldPath: metadata.uid}"),
+        ("resourceFieldRef: {resource: limits.cpu}", "resourceFieldRef: {resource: limits.cpu, divisor: 1m}"),
+        ("fileKeyRef: {volumeName: v, path: p, key: K}", "fileKeyRef: {volumeName: v, path: p, key: L}"),
+    ],
+)
+async def test_a_default_in_an_atomic_field_is_no_conflict_with_kubectl(api, source, other):
+    text = DEPLOYMENT.replace('value: "80"', f"valueFrom: {{{source}}}") + "      volumes: [{name: v, emptyDir: {}}]\n"
+    await api.ok("POST", WEB.replace("/web", "?fieldManager=kubectl-client-side-apply"), yaml.safe_load(text))
+    assert (await hint_for(api, text.replace(source, other))).startswith("kubectl has set")
+    scaled = text.replace("replicas: 2", "replicas: 0")
+    assert (await hint_for(api, scaled)).startswith("kubectl has set spec.replicas;")
+    (result,) = (await send(api, text)).json["results"]
+    assert result["action"] == "unchanged"

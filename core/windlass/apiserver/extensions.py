@@ -20,7 +20,7 @@ import falcon.asgi
 from windlass.api.http.app import ApiApp
 from windlass.api.http.errors import as_api_error, handle_error
 from windlass.api.http.request import ApiRequest
-from windlass.api.http.response import SendChunk, Stream, StreamAbortedError
+from windlass.api.http.response import SendChunk, Stream
 from windlass.api.http.streams import respond
 from windlass.apiserver.context import Server
 from windlass.errors import ApiError, InternalServerError, PluginError, RequestTimeoutError
@@ -32,6 +32,7 @@ from windlass.plugin.loading.manager import Owned
 from windlass.plugin.loading.records import PluginRecord
 from windlass.plugin.loading.reserved import OVERRIDDEN, is_reserved, override_warning
 from windlass.plugin.registration import DriverRegistration
+from windlass.serving.links import StreamAbortedError
 
 MIDDLEWARE_METHODS = ("process_request", "process_resource", "process_response", "process_startup", "process_shutdown")
 UNSUPPORTED = {

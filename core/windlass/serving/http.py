@@ -18,7 +18,7 @@ import httptools
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, HttpToolsProtocol, RequestResponseCycle
 
 from windlass.aio import yield_to_loop
-from windlass.serving.links import LINK, Link
+from windlass.serving.links import LINK, Link, StreamAbortedError
 from windlass.serving.slow_readers import PAUSE_SECONDS, close_when_sent
 from windlass.serving.spdy.upgrade import SpdyUpgrade
 from windlass.serving.websocket import PEER_CERTIFICATE, peer_certificate
@@ -78,6 +78,8 @@ class Exchange(RequestResponseCycle):
                 await app(self.scope, self.receive, self.send)
             except asyncio.CancelledError:  # as when a user's access is revoked
                 pass
+            except StreamAbortedError as error:  # as when a proxied server stops during a watch
+                self.logger.warning("The response to %s was aborted: %s", self.scope["path"], error)
             except BaseException:
                 self.logger.exception("Exception in ASGI application")
             if self.response_complete or self.disconnected:

@@ -12,6 +12,7 @@ from typing import Any
 from weakref import WeakSet
 
 from windlass.aio.turns import is_within_share
+from windlass.errors import WindlassError
 from windlass.logs import get_logger
 
 LINK = "windlass.link"
@@ -37,6 +38,10 @@ def link_of(scope: Mapping[str, Any]) -> "Link | None":
     """Return the connection of a request. One from within the process has none."""
     extensions = scope.get("extensions")
     return extensions.get(LINK) if extensions else None
+
+
+class StreamAbortedError(WindlassError):
+    """Raised by a stream's `run` to close the connection, so that the client can tell the body is truncated."""
 
 
 class Roster:

@@ -6,7 +6,6 @@ from typing import Any
 
 import orjson
 
-from windlass.errors import WindlassError
 from windlass.serving.websocket import WebSocketPeer
 
 JSON = "application/json"
@@ -37,10 +36,6 @@ class LongBody(AsyncIterator[bytes]):
         chunk = self.first
         self.first = b""
         return chunk or await anext(self.rest)
-
-
-class StreamAbortedError(WindlassError):
-    """Raised by a stream's `run` to close the connection, so that the client can tell the body is truncated."""
 
 
 @dataclass(slots=True)

@@ -13,9 +13,10 @@ from windlass.aio import first
 from windlass.aio.turns import paced
 from windlass.api.http.connection import Connection
 from windlass.api.http.request import HANDSHAKE, ApiRequest
-from windlass.api.http.response import ApiResponse, LongBody, Response, SendChunk, Stream, StreamAbortedError, Upgraded
+from windlass.api.http.response import ApiResponse, LongBody, Response, SendChunk, Stream, Upgraded
 from windlass.errors import BadRequestError
 from windlass.logs import get_logger
+from windlass.serving.links import StreamAbortedError
 from windlass.serving.slow_readers import allow_pauses
 from windlass.serving.websocket import GOING_AWAY, INTERNAL_ERROR, SPDY, PeerGoneError, Receive, Send, WebSocketPeer
 
@@ -64,9 +65,9 @@ async def _push(stream: Stream, connection: Connection, *, is_resumable: bool) -
     except StreamAbortedError:
         raise  # an exception is the only way in ASGI to abort a connection
     except Exception as error:
+        log.warning("stream_failed", exc_info=error)
         if not is_resumable:  # a regular end would pass for the whole content
             raise StreamAbortedError(repr(error)) from error
-        log.warning("stream_failed", exc_info=error)
 
 
 class Handshake:

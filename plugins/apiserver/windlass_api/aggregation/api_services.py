@@ -26,6 +26,7 @@ from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.generic.update import modify
 from windlass.registry.options import RequestContext, Target
+from windlass.serving.links import StreamAbortedError
 from windlass_api.aggregation.aggregation import OPENAPI, Aggregation, Availability, aggregation_of
 from windlass_api.aggregation.front_proxy import merged_settings, own_settings
 from windlass_api.aggregation.remote import read_resources
@@ -183,8 +184,6 @@ class ApiServiceController:
 
 async def _read(response: Response) -> bytes:
     """Return the body of a response. Raises 503 if it is an error, too long or truncated."""
-    from aiohttp import ClientError  # noqa: PLC0415 - already imported by the proxy
-
     body = bytearray()
 
     async def take(chunk: bytes) -> None:
@@ -196,7 +195,7 @@ async def _read(response: Response) -> bytes:
         if response.status != 200 or not isinstance(response, Stream):
             raise UnavailableError(f"the response has status {response.status}")
         await response.run(take)
-    except (ClientError, OSError) as error:
+    except StreamAbortedError as error:
         raise UnavailableError(f"the response is truncated: {error}") from error
     finally:
         if isinstance(response, Stream) and response.close is not None:

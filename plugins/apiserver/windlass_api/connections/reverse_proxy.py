@@ -11,11 +11,11 @@ from windlass.aio import first
 from windlass.aio.fairness import offload, preload
 from windlass.api.http.connection import Connection
 from windlass.api.http.request import ApiRequest
-from windlass.api.http.response import ApiResponse, SendChunk, Stream, StreamAbortedError, Upgraded
+from windlass.api.http.response import ApiResponse, SendChunk, Stream, Upgraded
 from windlass.api.http.streams import NO_SPDY
 from windlass.errors import BadRequestError, UnavailableError
 from windlass.logs import get_logger
-from windlass.serving.links import link_of
+from windlass.serving.links import StreamAbortedError, link_of
 from windlass.serving.websocket import WebSocketPeer
 from windlass_api.connections.agents import CONNECT_TIMEOUT_SECONDS, MAX_MESSAGE_BYTES, failure_cause, reject_redirects
 from windlass_api.connections.links import ENCODINGS, MAX_PAGE_BYTES, Links

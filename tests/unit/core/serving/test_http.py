@@ -9,6 +9,7 @@ from uvicorn.server import ServerState
 
 from windlass.serving import http
 from windlass.serving.http import HEAD_BYTES, JOIN_BYTES, PIECE_BYTES, PeerCertificateProtocol
+from windlass.serving.links import StreamAbortedError
 
 HEAD_END = b"\r\n\r\n"
 
@@ -310,3 +311,17 @@ async def test_a_shutdown_ends_streams_and_lets_other_responses_finish(headers, 
     finish.set()
     await asyncio.wait(set(connection.tasks))
     connection.connection_lost(None)
+
+
+async def test_an_aborted_stream_is_truncated_and_logged_without_a_traceback(caplog):
+    async def app(_scope, _receive, send):
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        await send({"type": "http.response.body", "body": b"part", "more_body": True})
+        raise StreamAbortedError("the backend stopped")
+
+    with caplog.at_level(logging.WARNING, "uvicorn.error"):
+        wire = await exchange(app, GET)
+    assert wire.closed
+    assert wire.writes[-1].endswith(b"part\r\n")
+    assert "the backend stopped" in caplog.text
+    assert "Traceback" not in caplog.text

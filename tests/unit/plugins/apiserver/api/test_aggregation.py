@@ -6,9 +6,11 @@ import pytest
 
 from windlass.admission.chain import AdmissionChain
 from windlass.api.config import ApiConfig
+from windlass.api.http.response import Stream
 from windlass.auth.pki import CertificateAuthority, issue_front_proxy
 from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend, CacheReader
+from windlass.serving.links import StreamAbortedError
 from windlass.testing.kinds import builtin_scheme
 from windlass_api.aggregation.aggregation import Aggregation, Availability
 from windlass_api.aggregation.api_services import ApiServiceController
@@ -131,3 +133,16 @@ async def test_an_unchecked_one_from_a_backup_stops_nothing(api, upkeep):
     assert len((await api.get(SERVICES))["items"]) == 1
     await upkeep.once()
     assert "status" not in (await api.get(SERVICES))["items"][0]
+
+
+async def test_a_server_that_vanishes_during_its_check_is_unavailable(upkeep, aggregation, monkeypatch):
+    async def vanish(_send):
+        raise StreamAbortedError("connection lost")
+
+    async def forward(_service, _request):
+        return Stream(vanish, "application/json")
+
+    monkeypatch.setattr(aggregation, "forward", forward)
+    found = await upkeep._discover(api_service("example.com"))
+    assert found.reason == "FailedDiscoveryCheck"
+    assert found.message.endswith("the response is truncated: connection lost")

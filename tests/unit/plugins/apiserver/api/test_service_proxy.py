@@ -6,9 +6,9 @@ import aiohttp.web
 import pytest
 
 from windlass.api.config import ApiConfig, store_authorities
-from windlass.api.http.response import StreamAbortedError
 from windlass.apiserver.advertised_address import advertised_address
 from windlass.errors import UnavailableError
+from windlass.serving.links import StreamAbortedError
 from windlass_api.connections.rules import parse_name, service_origins
 
 BASE = "/api/v1/namespaces/default"

@@ -1,7 +1,7 @@
 """The parts that the controllers of ReplicaSets, DaemonSets and StatefulSets share."""
 
 from abc import abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 
 from windlass import Obj, Resource
 from windlass.apis.resources import PODS
@@ -17,6 +17,7 @@ from windlass_controllers.ownership import (
     matching_owners,
 )
 from windlass_controllers.pod_writer import PodWriter
+from windlass_controllers.replacement_backoff import ReplacementBackoff
 
 WORKERS = 16
 """A small workload creates one or two pods at a time, and the API server handles concurrent writes at a lower cost."""
@@ -41,6 +42,7 @@ class WorkloadController(KeyedController):
         self._written = Expectations(self._sets, context.clock)
         self._expectations = [self._expected, self._written]
         self._writer = PodWriter(context, self._expected)
+        self._backoff = ReplacementBackoff(context)
         self.loop.feed(self._sets, own_key)
         self.loop.feed(self._pods, keys_of_owner(kind, matching_owners(self._sets, view)), among=self._sets)
 
@@ -55,6 +57,7 @@ class WorkloadController(KeyedController):
             for expectations in self._expectations:
                 expectations.forget(key)
             self._ages.forget(key)
+            self._backoff.forget(key)
             return None
         if not all(expectations.are_met(key) for expectations in self._expectations):
             return 1.0  # the awaited events enqueue the key; this is in case one is lost
@@ -63,6 +66,13 @@ class WorkloadController(KeyedController):
     @abstractmethod
     async def _sync(self, key: str, workload: Obj, /) -> float | None:
         """Create and delete pods, and write the status. Return as `reconcile` does."""
+
+    def _delayed_pods(self, key: str, workload: Obj, pods: Sequence[Obj]) -> Collection[str]:
+        """Return the UIDs of the ended pods that must not be replaced yet, and sync again when the first may be."""
+        delays = self._backoff.delays(key, workload, pods)
+        if delays:
+            self.loop.queue.add_after(key, min(delays.values()))
+        return delays
 
     async def _report(self, key: str, workload: Obj, status: Obj) -> None:
         if not is_same_status(workload.get("status"), status):

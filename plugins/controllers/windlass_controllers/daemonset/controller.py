@@ -53,6 +53,10 @@ class DaemonSetController(WorkloadController):
         views = await compute(view_nodes, daemon_set, self._nodes.list(), owned)
         age = self._ages.of(key)
         plan = await compute(plan_daemons, daemon_set, views, hash_of(revision), age)
+        delayed = self._delayed_pods(key, daemon_set, owned)
+        if delayed:
+            plan.delete = [pod for pod in plan.delete if pod["metadata"]["uid"] not in delayed]
+            plan.failed = [pod for pod in plan.failed if pod["metadata"]["uid"] not in delayed]
         failure = await self._apply(key, daemon_set, plan, hash_of(revision))
         status, again = await compute(plan_status, daemon_set, views, hash_of(revision), age)
         await self._report(key, daemon_set, status)

@@ -12,6 +12,7 @@ from windlass.objects import is_being_deleted, labels_of
 from windlass_controllers.daemonset.nodes import node_eligibility, node_of
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
 from windlass_controllers.revisions import HASH_LABEL
+from windlass_kinds.objects.pods import has_completed, runs_once
 from windlass_kinds.objects.workloads import is_gated
 
 BURST = 250  # kube-controller-manager's limit per sync
@@ -88,6 +89,11 @@ def plan_daemons(daemon_set: Mapping[str, Any], views: Sequence[NodeView], revis
     return plan
 
 
+def _has_stopped(pod: Obj) -> bool:
+    """Return whether a pod that should keep running has exited without an error."""
+    return phase_of(pod) == "Succeeded" and not has_completed(pod) and not runs_once(pod)
+
+
 def _live(view: NodeView) -> list[Obj]:
     return [pod for pod in view.pods if not is_being_deleted(pod)]
 
@@ -105,16 +111,17 @@ class _Round:
         return seconds_until_available(pod, seconds, self.age) == 0
 
     def place(self, view: NodeView, plan: DaemonPlan, *, surging: bool) -> None:
-        """Keep one pod on an eligible node and none on others. A failed pod is deleted and created again.
+        """Keep one pod on an eligible node and none on others. A pod that has ended is deleted and created again.
 
         Among duplicates, keep a working pod, then one of the newest template, then the oldest. During a surge, a node
         may have one pod of each template.
         """
         alive = _live(view)
         failed = [pod for pod in alive if phase_of(pod) == "Failed"]
-        running = sorted((pod for pod in alive if pod not in failed), key=self._rank)
+        ended = failed + [pod for pod in alive if _has_stopped(pod)]
+        running = sorted((pod for pod in alive if pod not in ended), key=self._rank)
         plan.failed += failed
-        plan.delete += failed
+        plan.delete += ended
         if not view.should_run and not view.may_stay:
             plan.delete += running
         elif surging:

@@ -60,6 +60,9 @@ class ReplicaSetController(WorkloadController):
         created: list[Obj] = []
         if not is_being_deleted(replica_set):
             plan = await compute(plan_replicas, replica_set, owned, self._clock.now())
+            delayed = self._delayed_pods(key, replica_set, owned)
+            if delayed:
+                plan = ReplicaPlan(max(plan.create - len(delayed), 0), plan.delete)
             failure = await self._apply(key, replica_set, plan, created)
         problem = (failure[0], str(failure[1])) if failure is not None else None
         now = self._clock.now()

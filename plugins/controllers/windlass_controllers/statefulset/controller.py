@@ -49,6 +49,9 @@ class StatefulSetController(WorkloadController):
             return 0.0  # name collision: the updated collision count enqueues the key
         age = self._ages.of(key)
         plan = await compute(plan_pods, stateful_set, owned, revisions, age)
+        delayed = self._delayed_pods(key, stateful_set, owned)
+        if delayed:
+            plan.delete = [pod for pod in plan.delete if pod["metadata"]["uid"] not in delayed]
         await self._claims.settle(stateful_set, owned)
         created: list[Obj] = []
         failure = await self._apply(key, stateful_set, plan, created)

@@ -27,7 +27,7 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Proble
     if len(ended) < MIN_PODS:
         return
     newest = max(ended, key=lambda pod: pod["metadata"]["creationTimestamp"])
-    cause = "Its pods end because of a container's own `restartPolicy`, and each is replaced at once."
+    cause = "Its pods end because of a container's own `restartPolicy`, and each is replaced."
     fix = "Remove that `restartPolicy`, so that the container restarts in its pod, with a growing delay."
     evidence = [f"{len(ended)} recent pods have ended"]
     if newest["status"]["phase"] == "Failed":

@@ -138,6 +138,7 @@ class NodeSettings:
     probe_nodes: bool = False
     rotation_helper: str = ""
     daemon_logs: Path | None = None
+    shown_flags: Mapping[str, object] = field(default_factory=dict)
 
 
 class HostAgent:
@@ -256,6 +257,7 @@ class HostAgent:
             rotation=rotation,
             daemon_logs=self.settings.daemon_logs,
             workers=self.settings.workers,
+            flags=self.settings.shown_flags,
         )
 
     def _volume_manager(self, drivers: Mapping[str, NodeVolumeDriver]) -> VolumeManager:

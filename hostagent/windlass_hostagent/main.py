@@ -62,6 +62,31 @@ VOLUMES = hookspecs.register_volume_drivers
 DOCKER_SOCKETS = ("/var/run/docker.sock", "/run/docker.sock")
 MAX_API_REQUESTS = 12
 """Low, because all nodes may be busy at once, and each request in flight costs the API server a connection."""
+SHOWN_FLAGS = (
+    "cgroup_root",
+    "cluster_cidrs",
+    "cluster_dns",
+    "cluster_domain",
+    "eviction_hard",
+    "eviction_soft",
+    "image_gc_high",
+    "image_gc_low",
+    "kube_reserved",
+    "max_pods",
+    "max_restart_seconds",
+    "network",
+    "network_policies",
+    "pod_max_pids",
+    "port",
+    "proxy",
+    "runtime",
+    "seccomp_default",
+    "service_cidrs",
+    "shutdown_grace_period",
+    "system_reserved",
+    "verify_pull_credentials",
+)
+"""What `/flagz` shows. Listed by name, so that a new option cannot reveal a credential."""
 log = get_logger(__name__)
 
 
@@ -414,6 +439,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         volumes=build_volume_drivers(config, node_name, plugins),
         rotation_helper=config.rotation_helper,
         daemon_logs=config.daemon_logs,
+        shown_flags={name: getattr(config, name) for name in SHOWN_FLAGS},
         tls=(config.tls_cert, config.tls_key, config.client_ca)
         if config.tls_cert and config.tls_key and config.client_ca
         else None,

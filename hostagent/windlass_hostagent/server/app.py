@@ -1,6 +1,6 @@
 """The agent's HTTP routes: logs, pods, health, metrics."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -63,6 +63,30 @@ class AgentInfo:
         """Respond with the pods of this node as a PodList."""
         resp.content_type = "application/json"
         resp.data = orjson.dumps({"apiVersion": "v1", "kind": "PodList", "metadata": {}, "items": self._pods.pods()})
+
+
+class StatusPages:
+    """`/statusz` and `/flagz`, under the kubelet's name."""
+
+    def __init__(self, clock: Clock, flags: Mapping[str, object]) -> None:
+        self._clock = clock
+        self._flags = flags
+        self._start_time = clock.now()
+        self._started = clock.monotonic()
+
+    async def on_get_statusz(self, req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Respond with the versions and the uptime."""
+        from windlass.serving.status_pages import send_status  # noqa: PLC0415 - rarely requested
+
+        uptime = self._clock.monotonic() - self._started
+        paths = ["/flagz", "/healthz", "/metrics"]
+        send_status(req, resp, "kubelet", started=self._start_time, uptime_seconds=uptime, paths=paths)
+
+    async def on_get_flagz(self, req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Respond with the agent's options."""
+        from windlass.serving.status_pages import send_flags  # noqa: PLC0415 - rarely requested
+
+        send_flags(req, resp, "kubelet", self._flags)
 
 
 def choose_attempt(found: Sequence[ContainerStatus], *, previous: bool) -> ContainerStatus | None:
@@ -170,12 +194,15 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     rotation: Rotation | None = None,
     daemon_logs: Path | None = None,
     workers: Sequence[Extension[Any]] = (),
+    flags: Mapping[str, object] | None = None,
 ) -> Callable[..., Awaitable[None]]:
     """Build the ASGI application. Uploads are stored below `data_dir` until they are imported."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
     app.add_error_handler(falcon.HTTPError, _on_error)
     for name in ("healthz", "metrics", "pods", "trial"):
         app.add_route(f"/{name}", AgentInfo(pods, registry), suffix=name)
+    for name in ("flagz", "statusz"):
+        app.add_route(f"/{name}", StatusPages(clock, flags or {}), suffix=name)
     app.add_route("/metrics/probes", AgentInfo(pods, registry), suffix="probes")
     app.add_route("/stats/summary", Stats(stats))
     app.add_route("/metrics/resource", Stats(stats), suffix="resource")

@@ -126,8 +126,8 @@ async def server(pki, pods, runtime):
     collector = StatsCollector(
         node_name="n1", data_dir=pki, runtime=runtime, clock=SystemClock(), pods=lambda: PODS, volumes=no_volumes
     )
-    access = Access("n1", Tokens())
-    app = build_app(runtime, pods, SystemClock(), CollectorRegistry(), collector, pki, access=access, daemon_logs=pki)
+    options = {"access": Access("n1", Tokens()), "daemon_logs": pki, "flags": {"max_pods": 7}}
+    app = build_app(runtime, pods, SystemClock(), CollectorRegistry(), collector, pki, **options)
     config = make_config(app, (pki / "node.crt", pki / "node.key", pki / "ca.crt"))
     task = asyncio.ensure_future(serve(config, listener))
     yield f"https://127.0.0.1:{listener.getsockname()[1]}"
@@ -239,3 +239,9 @@ async def test_a_scrape_has_the_last_sample_while_the_runtime_lists_nothing(serv
 @pytest.mark.parametrize(("identity", "code"), [(None, 401), ("stranger", 403), ("apiserver", 200)])
 async def test_daemon_logs_need_the_api_servers_certificate(server, pki, identity, code):
     assert (await ask(server, pki, identity, "/logs/"))[0] == code
+
+
+async def test_flagz_and_statusz(server, pki):
+    assert await ask(server, pki, "apiserver", "/flagz") == (200, "kubelet flagz\n\nmax_pods: 7\n")
+    assert "\nuptimeSeconds: " in (await ask(server, pki, "apiserver", "/statusz"))[1]
+    assert (await ask(server, pki, "stranger", "/flagz"))[0] == 403

@@ -6,6 +6,7 @@ keys stay in use.
 They are fetched every five minutes, and when a token names an unknown one. That request gets 401, and a retry succeeds.
 """
 
+import hashlib
 import json
 import math
 import ssl
@@ -14,9 +15,9 @@ import urllib.error
 import urllib.request
 from collections.abc import Sequence
 from http.client import HTTPException
-from typing import Any
 
 import jwt
+from prometheus_client import Gauge
 
 from windlass import __version__
 from windlass.clock import Clock
@@ -27,6 +28,16 @@ MIN_INTERVAL_SECONDS = 10.0
 MAX_AGE_SECONDS = 300.0
 TIMEOUT_SECONDS = 10.0
 MAX_DOCUMENT_BYTES = 1 << 20
+LAST_FETCH = Gauge(
+    "apiserver_authentication_jwt_authenticator_jwks_fetch_last_timestamp_seconds",
+    "When fetching the OIDC provider's keys last succeeded or failed",
+    ["result", "jwt_issuer_hash"],
+)
+KEY_SET = Gauge(
+    "apiserver_authentication_jwt_authenticator_jwks_fetch_last_key_set_info",
+    "Always 1. The hash identifies the OIDC provider's keys that are in use",
+    ["jwt_issuer_hash", "hash"],
+)
 log = get_logger(__name__)
 
 
@@ -67,17 +78,23 @@ class ProviderKeys:
             self._thread.start()
 
     def _fetch(self) -> None:
+        issuer_hash = _hash(self._issuer_url.encode())
         try:
-            discovery = self._get(f"{self._issuer_url.rstrip('/')}/.well-known/openid-configuration")
+            discovery = json.loads(self._get(f"{self._issuer_url.rstrip('/')}/.well-known/openid-configuration"))
             if discovery["issuer"] != self._issuer_url:
                 raise jwt.InvalidIssuerError(f"the provider's issuer is {discovery['issuer']!r}; set issuer_url to it")
-            keys = jwt.PyJWKSet.from_dict(self._get(discovery["jwks_uri"])).keys
+            document = self._get(discovery["jwks_uri"])
+            keys = jwt.PyJWKSet.from_dict(json.loads(document)).keys
         except (OSError, HTTPException, ValueError, KeyError, TypeError, AttributeError, jwt.PyJWTError) as error:
             log.warning("oidc_keys_not_fetched", issuer=self._issuer_url, error=repr(error))
+            LAST_FETCH.labels("failure", issuer_hash).set(self._clock.now().timestamp())
         else:
             self._keys = [key for key in keys if key.public_key_use in (None, "sig")]
+            LAST_FETCH.labels("success", issuer_hash).set(self._clock.now().timestamp())
+            KEY_SET.clear()  # a server has one provider
+            KEY_SET.labels(issuer_hash, _hash(document)).set(1)
 
-    def _get(self, url: str) -> Any:
+    def _get(self, url: str) -> bytes:
         if not url.startswith("https://"):
             raise ValueError(f"{url} is not an https URL")
         try:
@@ -86,4 +103,8 @@ class ProviderKeys:
             error.close()  # it holds the connection
             raise
         with response:
-            return json.loads(response.read(MAX_DOCUMENT_BYTES))
+            return bytes(response.read(MAX_DOCUMENT_BYTES))
+
+
+def _hash(data: bytes) -> str:
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"

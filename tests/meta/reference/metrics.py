@@ -13,6 +13,7 @@ SECTIONS = {
         "core/windlass/store/",
         "plugins/apiserver/windlass_api/",
         "plugins/apiserver/windlass_audit/",
+        "plugins/apiserver/windlass_oidc/",
     ),
     "Manager": ("core/windlass/manager/", "plugins/scheduler/", "plugins/addons/backups/"),
     "Host agent": ("hostagent/",),

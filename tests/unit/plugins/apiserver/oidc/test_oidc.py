@@ -1,5 +1,6 @@
 """OIDC tokens, with a provider on loopback."""
 
+import hashlib
 import json
 import ssl
 import threading
@@ -15,6 +16,7 @@ from windlass.plugin.interfaces.authn import Credentials, UserInfo
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.auth import AuthenticatorConformance
 from windlass_oidc.authenticator import OidcAuthenticator
+from windlass_oidc.keys import KEY_SET, LAST_FETCH
 from windlass_oidc.options import OidcSchema
 
 OTHER_KEY = rsa.generate_private_key(65537, 2048)
@@ -151,3 +153,14 @@ class TestConformance(AuthenticatorConformance):
     @pytest.fixture
     def credentials(self, provider):
         return Credentials(bearer_token=provider.token())
+
+
+def test_metrics_show_the_last_fetches_and_the_keys_in_use(provider):
+    clock = FakeClock()
+    LAST_FETCH.clear()
+    build(provider, clock)
+    build(provider, clock, issuer_url=f"{provider.url}/")
+    times = {sample.labels["result"]: sample.value for sample in LAST_FETCH.collect()[0].samples}
+    assert times == dict.fromkeys(("success", "failure"), clock.now().timestamp())
+    (in_use,) = KEY_SET.collect()[0].samples
+    assert in_use.labels["jwt_issuer_hash"] == f"sha256:{hashlib.sha256(provider.url.encode()).hexdigest()}"

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -9,7 +10,7 @@ from tests.support.agent import make_pod
 from tests.support.command_line import run_windlass
 from windlass.apis.resources import PODS
 from windlass.config import PluginsConfig
-from windlass.plugin.interfaces.runtime import Image, RegistryAuth
+from windlass.plugin.interfaces.runtime import ContainerConfig, Image, RegistryAuth
 from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
 from windlass.plugin.introspection import methods_of
 from windlass.plugin.isolation.contracts import KINDS
@@ -18,8 +19,10 @@ from windlass_hostagent import main
 from windlass_hostagent.last_start import LastStart
 from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.runtime_router import RuntimeRouter
+from windlass_hostagent.pods.steps.enforcement import restrictions_of
 from windlass_hostagent.pods.steps.images import ImagePuller
 from windlass_hostlib.presence import PresenceProviding
+from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 from windlass_runtime.hollow.driver import build
 
 RESTRICTED = {
@@ -154,6 +157,37 @@ async def test_a_pinned_copy_of_an_image_is_kept():
     image = Image("sha256:1", ["app:1"], 1)
     await RuntimeRouter(runtime_with(replace(image, pinned=True)), {"toy": runtime_with(image)}).remove_image("app:1")
     assert removed == [image]
+
+
+async def test_another_pinned_image_does_not_keep_an_image():
+    images = [Image("sha256:1", ["app:1"], 1), Image("sha256:2", ["mine:1"], 1, pinned=True)]
+    runtime = SimpleNamespace(list_images=returning(images), remove_image=AsyncMock())
+    await RuntimeRouter(runtime, {}).remove_image("app:1")
+    runtime.remove_image.assert_awaited_once_with("app:1")
+
+
+async def test_the_node_is_not_ready_without_an_extra_runtime(boxes):
+    default = boxes().runtime
+    broken = replace(await default.status(), ready=False, message="crun is not installed")
+    status = await RuntimeRouter(default, {"oci": SimpleNamespace(status=returning(broken))}).status()
+    assert (status.ready, status.message) == (False, "oci: crun is not installed")
+
+
+async def test_the_events_end_with_those_of_any_runtime(boxes):
+    async def one_event():
+        yield "exited"
+
+    events = RuntimeRouter(boxes().runtime, {"toy": SimpleNamespace(events=one_event)}).events()
+    assert await anext(events) == "exited"
+    assert await anext(events, "ended") == "ended"
+
+
+@pytest.mark.parametrize(("path", "is_restricted"), [("/data", True), (TOKEN_MOUNT_PATH, False)])
+def test_the_mount_of_the_token_is_no_restriction(path, is_restricted):
+    container = {"volumeMounts": [{"mountPath": path, "readOnly": True}]}
+    config = ContainerConfig(name="main", attempt=0, image="app:1")
+    restrictions = restrictions_of(make_pod(), container, config, max_pids=0)
+    assert (Restriction.READONLY_MOUNTS in restrictions) is is_restricted
 
 
 @pytest.mark.long

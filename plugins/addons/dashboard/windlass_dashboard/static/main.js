@@ -52,7 +52,9 @@ async function start() {
   });
 }
 
-addEventListener("hashchange", () => loginCode() !== null && location.reload());
+addEventListener("hashchange", () => {
+  if (loginCode() !== null) location.reload();
+});
 applyTheme();
 startAges();
 start();

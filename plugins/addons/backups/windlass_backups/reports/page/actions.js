@@ -71,7 +71,7 @@ export function restoreButtons(scope, history, backup) {
 }
 
 function backUp({ key, metadata, backups }, repositories) {
-  const names = repositories.map((one) => one.metadata.name).sort();
+  const names = repositories.map((repository) => repository.metadata.name).sort();
   const select = h(
     "select",
     h("option", { value: "" }, "The oldest that this namespace may use"),

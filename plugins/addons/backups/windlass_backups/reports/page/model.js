@@ -31,7 +31,7 @@ export function histories(claims, backups) {
     if (!found.has(key)) found.set(key, { key, metadata: { namespace, name }, backups: [] });
     return found.get(key);
   };
-  for (const claim of claims.filter((one) => !isTemporary(one))) {
+  for (const claim of claims.filter((candidate) => !isTemporary(candidate))) {
     historyOf(claim.metadata.namespace, claim.metadata.name).claim = claim;
   }
   const newestFirst = (a, b) => orderOf(b) - orderOf(a) || b.metadata.resourceVersion - a.metadata.resourceVersion;
@@ -42,7 +42,7 @@ export function histories(claims, backups) {
 }
 
 export const lastGood = ({ backups }) =>
-  backups.find((one) => isGood(one) && !otherWriter(one)) ?? backups.find(isGood);
+  backups.find((backup) => isGood(backup) && !otherWriter(backup)) ?? backups.find(isGood);
 
 /**
  * Return the `level` and `label` of a backup, a restore or a move, and its `detail`: the progress, or why it waits or

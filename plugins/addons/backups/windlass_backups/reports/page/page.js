@@ -39,9 +39,10 @@ function obstacleNotice(scope, backups) {
 
 export default function backupsPage(scope) {
   if (scope.query.claim) return historyPage(scope, scope.query.claim);
-  const [claims, backups] = [CLAIMS, BACKUPS].map((resource) => scope.watch(resource, { namespace: scope.namespace }));
+  const claims = scope.watch(CLAIMS, { namespace: scope.namespace });
+  const backups = scope.watch(BACKUPS, { namespace: scope.namespace });
   const taken = (row) => (lastGood(row) ? timeOf(lastGood(row)) : "");
-  const latest = (row) => row.backups.find((one) => !isFinished(one)) ?? row.backups[0];
+  const latest = (row) => row.backups.find((backup) => !isFinished(backup)) ?? row.backups[0];
   const columns = [
     {
       title: "Name",
@@ -104,7 +105,7 @@ function historyPage(scope, key) {
   const sources = [CLAIMS, BACKUPS, RESTORES, MOVES].map((resource) => scope.watch(resource, { namespace }));
   const [claims, backups, restores, moves] = sources;
   let history;
-  scope.onChange(() => (history = histories(claims.items, backups.items).find((one) => one.key === key)));
+  scope.onChange(() => (history = histories(claims.items, backups.items).find((candidate) => candidate.key === key)));
   const columns = [
     { title: "Backup", width: 180, value: (row) => row.metadata.name, cell: (row) => link(BACKUPS, row) },
     {
@@ -162,21 +163,21 @@ function restoresCard({ metadata, backups }, claims, restores, moves) {
   const names = new Set(backups.map((backup) => backup.metadata.name));
   const isRestored = (claim) =>
     claim.spec.dataSourceRef?.apiGroup === GROUP && names.has(claim.spec.dataSourceRef.name) && !isTemporary(claim);
-  const entries = [
-    ...claims
-      .filter(isRestored)
-      .map((claim) => [
-        claim,
-        ["New claim ", link(CLAIMS, claim)],
-        claim.spec.dataSourceRef.name,
-        restoreState(claim, restores),
-      ]),
-    ...moves
-      .filter(({ spec }) => spec.claimName === metadata.name && spec.backupName)
-      .map((move) => [move, ["Rollback ", link(MOVES, move)], move.spec.backupName, moveState(move)]),
-  ];
-  const rows = entries
-    .sort(([a], [b]) => b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp))
-    .map(([object, what, backup, state]) => [what, backup, age(object.metadata.creationTimestamp), stateCell(state)]);
+  const isRollback = ({ spec }) => spec.claimName === metadata.name && spec.backupName;
+  const newClaims = claims.filter(isRestored).map((claim) => ({
+    created: claim.metadata.creationTimestamp,
+    title: ["New claim ", link(CLAIMS, claim)],
+    backup: claim.spec.dataSourceRef.name,
+    state: restoreState(claim, restores),
+  }));
+  const rollbacks = moves.filter(isRollback).map((move) => ({
+    created: move.metadata.creationTimestamp,
+    title: ["Rollback ", link(MOVES, move)],
+    backup: move.spec.backupName,
+    state: moveState(move),
+  }));
+  const rows = [...newClaims, ...rollbacks]
+    .sort((a, b) => b.created.localeCompare(a.created))
+    .map(({ created, title, backup, state }) => [title, backup, age(created), stateCell(state)]);
   return rows.length > 0 && card("Restores", grid(["Restore", "From backup", "Age", "Status"], rows));
 }

@@ -50,8 +50,11 @@ export class Scope {
         try {
           result.isAllowed = await isAllowed(verb, id, { namespace, name });
         } catch (error) {
-          if (error.isTransient)
-            return sleep(RECHECK_MILLISECONDS, this.signal).then(() => this.signal.aborted || check());
+          if (error.isTransient) {
+            await sleep(RECHECK_MILLISECONDS, this.signal);
+            if (!this.signal.aborted) await check();
+            return;
+          }
           result.isAllowed = true; // the review itself is rejected, so let the action show the API server's decision
         }
         this.refresh();
@@ -87,7 +90,8 @@ export class Scope {
       const waiting = placeholder();
       if (waiting) return update(region, waiting);
       this.#draws.delete(draw);
-      update(update(region), contained(build));
+      update(region); // empty it first, or the placeholder's elements would be reused for those that `build` returns
+      update(region, contained(build));
     };
     this.onChange(draw);
     return region;

@@ -69,7 +69,8 @@ function showPage(main) {
   const scope = new Scope(query);
   const hadFocus = !document.activeElement.closest("header");
   main.replaceChildren(loadingState());
-  document.title = `${(segments.length > 2 ? segments.at(-1) : sectionOf(segments)?.title) ?? "Not found"} · Windlass`;
+  const title = segments.length > 2 ? segments.at(-1) : sectionOf(segments)?.title;
+  document.title = `${title ?? "Not found"} · Windlass`;
   pageOf(segments)
     .then((build) => (scope.signal.aborted ? null : build(scope)))
     .catch((error) => errorState(error))

@@ -31,9 +31,10 @@ const hostOf = ({ ip, hostname }) => ip || hostname;
 
 /** Return a Service's addresses, those that reach farthest first. Node ports are listed for a few of the `nodes`. */
 export function serviceAddresses(service, nodes) {
-  const all = [service, ...(service.parts ?? [])].flatMap((one) => ownAddresses(one, nodes));
+  const all = [service, ...(service.parts ?? [])].flatMap((part) => ownAddresses(part, nodes));
   const distinct = [...Map.groupBy(all, ({ text }) => text).values()].map(([first]) => first);
-  return distinct.toSorted((a, b) => a.note.startsWith(INTERNAL) - b.note.startsWith(INTERNAL));
+  const rank = ({ note }) => (note.startsWith(INTERNAL) ? 1 : 0);
+  return distinct.toSorted((a, b) => rank(a) - rank(b));
 }
 
 /** Such a Service forwards every port, so the one that it lists is only a placeholder. */

@@ -2,7 +2,7 @@
 // A holder has `pod` (namespace and name) or `text`, and `note`. `isHealthy` is undefined if it is unknown.
 
 const ANNOTATION = "windlass.dev/devices";
-const WHOLE = 1000;
+const WHOLE_DEVICE = 1000;
 const MODEL_ATTRIBUTES = ["productName", "model"];
 
 /** Return the devices of extended resources. A malformed annotation counts as none. */
@@ -11,7 +11,7 @@ export function resourceDevices(node, pods) {
   const holder = ([uid, thousandths]) => ({
     pod: byUid.get(uid),
     text: uid,
-    note: thousandths === WHOLE ? "" : `${thousandths / WHOLE}`,
+    note: thousandths === WHOLE_DEVICE ? "" : `${thousandths / WHOLE_DEVICE}`,
   });
   try {
     return JSON.parse(node.metadata.annotations?.[ANNOTATION] ?? "[]").map(
@@ -31,8 +31,7 @@ export function resourceDevices(node, pods) {
 
 /** Return the devices in the latest generation of each pool. */
 export function sliceDevices(slices, claims) {
-  const uses = new Map();
-  for (const use of claims.flatMap(usesOf)) uses.set(keyOf(use.result), [...(uses.get(keyOf(use.result)) ?? []), use]);
+  const uses = Map.groupBy(claims.flatMap(usesOf), ({ result }) => keyOf(result));
   const specs = slices.map(({ spec }) => spec);
   const isOutdated = ({ driver, pool }) =>
     specs.some(

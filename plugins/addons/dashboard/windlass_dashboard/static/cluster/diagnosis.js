@@ -21,7 +21,8 @@ export class Diagnosis {
 
   constructor(scope, query) {
     const onResponse = ({ problems }) => {
-      this.#problems = problems.toSorted((a, b) => (b.severity === "error") - (a.severity === "error"));
+      const rank = ({ severity }) => (severity === "error" ? 0 : 1);
+      this.#problems = problems.toSorted((a, b) => rank(a) - rank(b));
       this.#byObject = Map.groupBy(this.#problems, ({ object }) => keyOf(object));
     };
     this.#state = poll(scope, PATH, { query, intervalMilliseconds: INTERVAL_MILLISECONDS, onResponse });
@@ -52,7 +53,8 @@ export class Diagnosis {
 
   /** Return the status of an object's most urgent problem, if it has one. */
   statusOf({ kind, metadata }) {
-    const [problem] = (this.isLoaded && this.#byObject.get(keyOf({ kind, ...metadata }))) || [];
+    if (!this.isLoaded) return undefined;
+    const problem = this.#byObject.get(keyOf({ kind, ...metadata }))?.[0];
     return problem && problemStatus(problem);
   }
 }

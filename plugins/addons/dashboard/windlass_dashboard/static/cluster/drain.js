@@ -35,7 +35,8 @@ export function evictionPlan(pods) {
  */
 export async function drain(name, pods, signal, report) {
   await setUnschedulable(name, true);
-  for (let remaining = pods; remaining.length > 0;) {
+  let remaining = pods;
+  while (remaining.length > 0) {
     const blocked = [];
     for (const pod of remaining) {
       if (signal.aborted) return;

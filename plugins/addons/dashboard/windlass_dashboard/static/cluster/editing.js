@@ -69,10 +69,8 @@ const rejection = (message) => new ApiError({ code: 400, message });
 
 function checkPatch(patch, base) {
   const { apiVersion, kind, metadata } = patch;
-  if (
-    [apiVersion, kind, metadata?.name, metadata?.namespace].some((value) => value !== undefined) ||
-    metadata === null
-  ) {
+  const identity = [apiVersion, kind, metadata?.name, metadata?.namespace];
+  if (metadata === null || identity.some((value) => value !== undefined)) {
     throw rejection("The apiVersion, kind, name and namespace cannot change. Use Submit to create an object.");
   }
   for (const [path, value] of leavesOf(patch)) {

@@ -31,7 +31,8 @@ const timedOut = () => new ApiError({ code: 504, message: "the API server did no
 
 /** Send a request, and return the parsed JSON of its response. Throws ApiError. */
 export async function call(path, { token = localStorage.getItem(TOKEN), headers, onHeaders, ...options } = {}) {
-  let response, text;
+  let response;
+  let text;
   try {
     response = await fetch(path, { ...options, headers: { ...headers, Authorization: `Bearer ${token}` } });
     text = await response.text();
@@ -60,7 +61,8 @@ export async function loadSession() {
 /** Redeem a login code. A used one does no harm while this browser still has its session. */
 export async function logIn(code) {
   try {
-    localStorage.setItem(TOKEN, (await call("/login", { method: "POST", token: encodeURIComponent(code) })).token);
+    const { token } = await call("/login", { method: "POST", token: encodeURIComponent(code) });
+    localStorage.setItem(TOKEN, token);
   } catch (error) {
     return loadSession().catch(() => Promise.reject(error));
   }

@@ -28,7 +28,7 @@ export function byTime(a, b) {
 }
 
 /** Return all the lines that the node has of a container. Throws ApiError. */
-export async function wholeLog({ pod, container }, previous) {
+export async function fullLog({ pod, container }, previous) {
   const text = await request(pathOfLog(pod), { query: { container, previous, timestamps: true }, accept: "*/*" });
   return text ? parseLines(text.replace(/\n$/, "").split("\n")) : [];
 }
@@ -41,7 +41,7 @@ export function runOf({ pod: { status = {} }, container }, previous = false) {
     restartCount,
     state = {},
     lastState = {},
-  } = statuses.find((one) => one?.name === container) ?? {};
+  } = statuses.find((entry) => entry?.name === container) ?? {};
   const hasLog = lastState.terminated || (!previous && (state.running || state.terminated));
   return hasLog ? `${containerID}/${restartCount}/${state.running ? "running" : "exited"}` : "";
 }
@@ -101,8 +101,12 @@ export class LogReader {
       tailLines,
       sinceTime,
     };
-    let repeated = count;
-    const isNew = (line) => line.time > time || (line.time === time && repeated-- <= 0);
+    let repeated = count; // several lines can have the latest time, and this many of them were already passed on
+    const isNew = (line) => {
+      if (line.time !== time) return line.time > time;
+      repeated--;
+      return repeated < 0;
+    };
     if (this.state === "waiting") this.#setState("loading");
     return stream(withQuery(pathOfLog(this.source.pod), query), {
       signal,
@@ -122,7 +126,8 @@ export class LogReader {
   }
 
   #setState(state, error = null) {
-    Object.assign(this, { state, error });
+    this.state = state;
+    this.error = error;
     this.#options.onState();
   }
 }

@@ -17,10 +17,12 @@ export function poll(scope, path, { query, intervalMilliseconds, onResponse }) {
   const update = async () => {
     const signal = AbortSignal.any([scope.signal, AbortSignal.timeout(TIMEOUT_MILLISECONDS)]);
     try {
-      Object.assign(state, { latest: await request(path, { query, signal }), error: null });
+      state.latest = await request(path, { query, signal });
+      state.error = null;
       onResponse?.(state.latest);
     } catch (error) {
-      Object.assign(state, { latest: null, error });
+      state.latest = null;
+      state.error = error;
     }
     scope.refresh();
   };

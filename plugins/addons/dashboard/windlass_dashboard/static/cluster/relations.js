@@ -65,8 +65,9 @@ export function groupServices(services) {
     labels ? JSON.stringify([namespace, Object.entries(labels).sort()]) : uid;
   return [...Map.groupBy(services, identity).values()].flatMap((group) => {
     const source = ({ metadata }) => metadata.annotations?.["windlass.dev/address-from"];
-    const main = group.find((one) => source(one)?.startsWith(`${one.metadata.name}--`)) ?? group.find(source);
-    return main ? [{ ...main, parts: group.filter((one) => one !== main) }] : group;
+    const main =
+      group.find((service) => source(service)?.startsWith(`${service.metadata.name}--`)) ?? group.find(source);
+    return main ? [{ ...main, parts: group.filter((service) => service !== main) }] : group;
   });
 }
 

@@ -30,14 +30,14 @@ export const allResources = () => [...byId.values()];
 /** Return the resource of an object or of a reference to one. */
 export function resourceOf({ apiVersion = "v1", kind }) {
   const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
-  return allResources().find((one) => one.kind === kind && one.group === group);
+  return allResources().find((served) => served.kind === kind && served.group === group);
 }
 
 /** Return the API path of a collection, an object or a subresource. Throws ApiError. */
 export function pathOf({ group, version, plural, namespaced }, { namespace, name } = {}, subresource = "") {
   const root = group ? ["apis", group, version] : ["api", version];
   const segments = [...root, ...(namespaced && namespace ? ["namespaces", namespace] : []), plural, name, subresource];
-  const dots = segments.find((one) => one === "." || one === ".."); // a browser resolves these even if they are escaped
+  const dots = segments.find((segment) => segment === "." || segment === ".."); // a browser resolves these even if they are escaped
   if (dots) throw new ApiError({ code: 400, message: `"${dots}" is not a valid name` });
   return `/${segments.filter(Boolean).map(encodeURIComponent).join("/")}`;
 }

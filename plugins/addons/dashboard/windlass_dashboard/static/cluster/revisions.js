@@ -26,7 +26,7 @@ export function revisionsOf(workload, candidates) {
     metadata: object.metadata,
   });
   return candidates
-    .filter((one) => isOwnedBy(one, workload))
+    .filter((candidate) => isOwnedBy(candidate, workload))
     .map(revision)
     .sort((a, b) => b.number - a.number);
 }

@@ -13,7 +13,7 @@ const KEEPS_FILES = ["windlass.dev/run-directory", "windlass.dev/run-output"];
 
 const annotation = ({ metadata }, name) => metadata.annotations?.[name];
 const conditionOf = (object, type, status = "True") =>
-  object.status?.conditions?.find((one) => one.type === type && one.status === status);
+  object.status?.conditions?.find((condition) => condition.type === type && condition.status === status);
 
 /** Return the state of the program's container, or that of an init container that keeps it from starting. */
 function stateOf({ status }) {
@@ -81,7 +81,7 @@ function waitingReason(job, pods) {
   if (job.spec.suspend) return "its Job is suspended";
   const ofPods = pods.flatMap((pod) => [conditionOf(pod, "PodScheduled", "False"), stateOf(pod).waiting]);
   return [conditionOf(job, "Admitted", "False"), ...ofPods]
-    .find((one) => one?.message)
+    .find((obstacle) => obstacle?.message)
     ?.message.split(" preemption: ")[0];
 }
 

@@ -21,7 +21,7 @@ const PHASE_LEVELS = new Map([
 
 const shown = (level, label) => ({ level, label });
 
-export const condition = (object, type) => object.status?.conditions?.find((one) => one.type === type);
+export const condition = (object, type) => object.status?.conditions?.find((entry) => entry.type === type);
 const isTrue = (object, type) => condition(object, type)?.status === "True";
 
 export const isFinished = (pod) => ["Succeeded", "Failed"].includes(pod.status?.phase);

@@ -11,9 +11,11 @@ let lastId = 0;
  * Resolves when the response ends or the signal aborts. Throws ApiError.
  */
 export async function stream(target, { accept, signal, onOpen, onLines }) {
-  const socket = await (connection ??= connect());
+  connection ??= connect();
+  const socket = await connection;
   if (signal.aborted) return;
-  const id = ++lastId;
+  lastId++;
+  const id = lastId;
   const decoder = new TextDecoder();
   const { promise, resolve, reject } = Promise.withResolvers();
   let partial = "";

@@ -15,7 +15,7 @@ const pollMetrics = (scope, path, onResponse) =>
 export function nodeUsage(scope) {
   let byNode = new Map();
   const state = pollMetrics(scope, "nodes", ({ items }) => {
-    byNode = new Map(items.map((one) => [one.metadata.name, one.usage]));
+    byNode = new Map(items.map((node) => [node.metadata.name, node.usage]));
   });
   return (name, measure) => (state.latest && byNode.has(name) ? quantity(byNode.get(name)[measure]) : undefined);
 }

@@ -21,6 +21,7 @@ const signed = (sign, lines) => lines.map((line) => [sign, line]);
 
 function align(a, b) {
   if (a.length * b.length > MAX_CELLS) return [...signed("-", a), ...signed("+", b)];
+  // common[i][j] is the length of the longest common subsequence of a.slice(i) and b.slice(j).
   const common = Array.from({ length: a.length + 1 }, () => new Uint16Array(b.length + 1));
   for (let i = a.length - 1; i >= 0; i--) {
     for (let j = b.length - 1; j >= 0; j--) {
@@ -28,12 +29,20 @@ function align(a, b) {
     }
   }
   const result = [];
-  for (let i = 0, j = 0; i < a.length || j < b.length;) {
+  let i = 0;
+  let j = 0;
+  while (i < a.length || j < b.length) {
     if (a[i] === b[j]) {
-      result.push([" ", a[i++]]);
+      result.push([" ", a[i]]);
+      i++;
       j++;
-    } else if (j === b.length || (i < a.length && common[i + 1][j] >= common[i][j + 1])) result.push(["-", a[i++]]);
-    else result.push(["+", b[j++]]);
+    } else if (j === b.length || (i < a.length && common[i + 1][j] >= common[i][j + 1])) {
+      result.push(["-", a[i]]);
+      i++;
+    } else {
+      result.push(["+", b[j]]);
+      j++;
+    }
   }
   return result;
 }

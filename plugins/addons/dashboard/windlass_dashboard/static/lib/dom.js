@@ -23,7 +23,9 @@ export function update(parent, ...children) {
     return old?.nodeName === node.nodeName ? patch(old, node) : node;
   });
   const kept = new Set(next);
-  for (const node of existing) if (!kept.has(node)) node.remove();
+  for (const node of existing) {
+    if (!kept.has(node)) node.remove();
+  }
   let cursor = parent.firstChild;
   for (const node of next) {
     if (node === cursor) cursor = cursor.nextSibling;
@@ -50,8 +52,12 @@ function patch(old, node) {
     return old;
   }
   if (old instanceof HTMLDetailsElement) node.open = old.open; // the user opens and closes it
-  for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name);
-  for (const { name, value } of node.attributes) if (old.getAttribute(name) !== value) setAttribute(old, name, value);
+  for (const name of old.getAttributeNames()) {
+    if (!node.hasAttribute(name)) old.removeAttribute(name);
+  }
+  for (const { name, value } of node.attributes) {
+    if (old.getAttribute(name) !== value) setAttribute(old, name, value);
+  }
   for (const name of HANDLERS) old[name] = node[name];
   const chosen = node instanceof HTMLSelectElement ? node.value : null; // moving options changes which one is selected
   update(old, [...node.childNodes]);

@@ -25,7 +25,8 @@ export function mergePatch(before, after) {
   const changed = [...keys].filter((key) => !isEqual(member(before, key), member(after, key)));
   return Object.fromEntries(
     changed.map((key) => {
-      const [old, value = null] = [member(before, key), member(after, key)];
+      const old = member(before, key);
+      const value = member(after, key) ?? null;
       return [key, isMap(old) && isMap(value) ? mergePatch(old, value) : value];
     }),
   );
@@ -34,7 +35,8 @@ export function mergePatch(before, after) {
 /** Return the paths at which a patch of `base` would replace a value that is no longer the same in `latest`. */
 export function overwrittenPaths(patch, base, latest, path = []) {
   return Object.entries(patch).flatMap(([key, value]) => {
-    const [old, current] = [member(base, key), member(latest, key)];
+    const old = member(base, key);
+    const current = member(latest, key);
     if (isMap(value)) return overwrittenPaths(value, old, current, [...path, key]);
     return isEqual(old, current) || isEqual(value, current ?? null) ? [] : [[...path, key].join(".")];
   });

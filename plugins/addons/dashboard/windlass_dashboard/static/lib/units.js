@@ -12,7 +12,11 @@ export function quantity(text) {
   return match ? Number(match[1]) * (FACTORS[match[2]] ?? 0) : 0;
 }
 
-export const rounded = (value) => String(value >= 100 ? Math.round(value) : Number(value.toFixed(value >= 10 ? 1 : 2)));
+export function rounded(value) {
+  if (value >= 100) return String(Math.round(value));
+  const decimals = value >= 10 ? 1 : 2;
+  return String(Number(value.toFixed(decimals))); // without trailing zeros
+}
 
 export const cores = (value) => (value > 0 && value < 1 ? `${Math.ceil(value * 1000 - 1e-6)}m` : rounded(value));
 
@@ -41,7 +45,7 @@ export const sum = (items, valueOf) => items.reduce((total, item) => total + val
 
 /** Return "GPUs" for the only kind of GPU among the device resources `all`, and otherwise the resource's name. */
 export function deviceTitle(name, all) {
-  const gpus = all.filter((one) => one.includes("gpu"));
+  const gpus = all.filter((device) => device.includes("gpu"));
   return gpus.length === 1 && gpus[0] === name ? "GPUs" : name;
 }
 

@@ -21,10 +21,16 @@ const VIEWS = new Map([
 ]);
 
 function siblingTabs(scope, siblings, id) {
-  const shown = siblings.filter((one) => one.id === id || scope.canList(one));
+  const shown = siblings.filter((sibling) => sibling.id === id || scope.canList(sibling));
   return (
     shown.length > 1 &&
-    tabs(shown.map((one) => ({ title: titleOf(one), href: href(["r", one.id]), isCurrent: one.id === id })))
+    tabs(
+      shown.map((sibling) => ({
+        title: titleOf(sibling),
+        href: href(["r", sibling.id]),
+        isCurrent: sibling.id === id,
+      })),
+    )
   );
 }
 

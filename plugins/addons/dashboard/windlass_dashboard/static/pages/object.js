@@ -57,9 +57,15 @@ export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(
     : fetchOnce(scope, pathOf(served, { namespace, name }));
   const kind = served.group ? `${served.kind}.${served.group}` : served.kind;
   let started;
-  const diagnosis = () => (started ??= new Diagnosis(scope, { namespace, kind, name })); // once the object exists
+  const diagnosis = () => {
+    started ??= new Diagnosis(scope, { namespace, kind, name }); // it polls, so it starts only once the object exists
+    return started;
+  };
   let last;
-  const current = () => (last = source.items[0] ?? last); // a deleted object stays on the page
+  const current = () => {
+    last = source.items[0] ?? last; // a deleted object stays on the page
+    return last;
+  };
   const missing = () =>
     !current() &&
     emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`);
@@ -88,7 +94,7 @@ export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(
     scope.once(
       () => pendingState(source) ?? missing(),
       () => [
-        tabs(all.map((one) => ({ ...one, href: href(address, { tab: one.id }), isCurrent: one === tab }))),
+        tabs(all.map((entry) => ({ ...entry, href: href(address, { tab: entry.id }), isCurrent: entry === tab }))),
         tab === all[0] &&
           scope.live(() => source.items.length > 0 && (view.findings ?? diagnosisFindings)(diagnosis())),
         tab.build(scope, current),

@@ -21,7 +21,8 @@ export function pluginsPage(scope) {
   const nodes = scope.watch("nodes");
   const rollouts = scope.watch("machinerollouts.cluster.windlass.dev");
   const machines = scope.watch("machinereports.cluster.windlass.dev");
-  const [inventory, findings] = [{}, {}];
+  const inventory = {};
+  const findings = {};
   const load = async (target, promise) => {
     const result = await promise.then(
       (value) => ({ value, error: null }),
@@ -56,7 +57,8 @@ export function pluginsPage(scope) {
     scope.refresh();
   };
   const toggle = (name) => {
-    if (!opened.delete(name)) opened.add(name);
+    if (opened.has(name)) opened.delete(name);
+    else opened.add(name);
     scope.refresh();
   };
   return [
@@ -87,7 +89,11 @@ const notServed = ({ error }) =>
   error?.code === 404
     ? errorState({ message: "The API server does not load the plugin `windlass-api-plugins`." })
     : null;
-const pending = ({ value, error }) => (value ? null : error ? errorState(error) : loadingState());
+
+function pending({ value, error }) {
+  if (value) return null;
+  return error ? errorState(error) : loadingState();
+}
 
 function findingList(findings, reports) {
   const byProcess = Map.groupBy(reports, ({ spec }) => spec.process);
@@ -118,12 +124,12 @@ function findingList(findings, reports) {
 }
 
 function pluginList(plugins, { search, opened, toggle }) {
-  const hasProblem = ({ status }) => Boolean(status.reason) || status.warnings.length > 0;
+  const rank = ({ status }) => (status.reason || status.warnings.length > 0 ? 0 : 1); // problems first
   const shown = plugins
     .filter(({ metadata, status }) =>
       [metadata.name, status.state, ...status.drivers].join(" ").toLowerCase().includes(search),
     )
-    .sort((a, b) => hasProblem(b) - hasProblem(a));
+    .sort((a, b) => rank(a) - rank(b));
   const item = ({ metadata: { name }, spec, status }) => {
     const groups = [...Map.groupBy(status.drivers, (driver) => driver.split("/")[0])].map(([group, drivers]) => [
       group.replaceAll("_", " "),

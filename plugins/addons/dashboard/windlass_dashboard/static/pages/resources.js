@@ -7,7 +7,7 @@ import { heading, link } from "../widgets/parts.js";
 import { table } from "../widgets/table.js";
 
 const COLUMNS = [
-  { title: "Name", value: titleOf, cell: (one) => link(href(["r", one.id]), titleOf(one)) },
+  { title: "Name", value: titleOf, cell: (served) => link(href(["r", served.id]), titleOf(served)) },
   { title: "Group", value: ({ group }) => group || "core" },
   { title: "Version", width: 110, isMinor: true, value: ({ version }) => version },
   { title: "Scope", width: 130, isMinor: true, value: ({ namespaced }) => (namespaced ? "Namespace" : "Cluster") },
@@ -24,6 +24,6 @@ export function resourcesPage(scope) {
   });
   // An administrator needs only the first check.
   const isPermitted = (served) => scope.can("list", "*.*") !== false || scope.canList(served) !== false;
-  const rows = () => allResources().filter((one) => one.verbs.includes("list") && isPermitted(one));
+  const rows = () => allResources().filter((served) => served.verbs.includes("list") && isPermitted(served));
   return [heading("All resources"), table(scope, { isPage: true, rows, columns: COLUMNS, key: ({ id }) => id })];
 }

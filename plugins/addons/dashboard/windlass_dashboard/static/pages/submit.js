@@ -95,7 +95,8 @@ function acceptFiles(element, onFiles) {
 
 async function readText(file) {
   const data = new Uint8Array(await file.arrayBuffer());
-  const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[data.slice(0, 2)] ?? "utf-8";
+  const byteOrderMark = data.slice(0, 2).join(",");
+  const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[byteOrderMark] ?? "utf-8";
   return new TextDecoder(encoding).decode(data);
 }
 
@@ -119,18 +120,19 @@ function report({ isPending, error, isDryRun, results }) {
   if (isPending) return loadingState("Sending…");
   if (error) return rejectionCallout({ message: error.message, hint: error.status?.hint });
   const failed = results.filter((result) => result.error);
-  const [all, some] = [count(results.length, "object"), `${failed.length} of ${count(results.length, "object")}`];
-  const summary =
-    failed.length > 0
-      ? callout(
-          "bad",
-          isDryRun ? `${some} would be rejected. Nothing was changed.` : `${some} failed. The others were applied.`,
-        )
-      : callout(isDryRun ? "idle" : "ok", isDryRun ? `Dry run of ${all}. Nothing was changed yet.` : `Applied ${all}.`);
-  return [
-    summary,
-    [...failed, ...results.filter((result) => !result.error)].map((result) => resultCard(result, isDryRun)),
-  ];
+  const accepted = results.filter((result) => !result.error);
+  const cards = [...failed, ...accepted].map((result) => resultCard(result, isDryRun));
+  return [summary(failed.length, results.length, isDryRun), cards];
+}
+
+function summary(failures, total, isDryRun) {
+  const all = count(total, "object");
+  if (failures > 0) {
+    const outcome = isDryRun ? "would be rejected. Nothing was changed." : "failed. The others were applied.";
+    return callout("bad", `${failures} of ${all} ${outcome}`);
+  }
+  if (isDryRun) return callout("idle", `Dry run of ${all}. Nothing was changed yet.`);
+  return callout("ok", `Applied ${all}.`);
 }
 
 function resultCard(result, isDryRun) {

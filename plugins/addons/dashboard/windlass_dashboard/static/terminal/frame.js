@@ -20,7 +20,9 @@ terminal.attachCustomKeyEventHandler((event) => {
   if (event.type === "keydown") send({ leave: true });
   return false;
 });
-addEventListener("message", ({ source, data }) => source === parent && terminal.write(data));
+addEventListener("message", ({ source, data }) => {
+  if (source === parent) terminal.write(data);
+});
 addEventListener("focus", () => terminal.focus());
 new ResizeObserver(() => {
   fitter.fit();

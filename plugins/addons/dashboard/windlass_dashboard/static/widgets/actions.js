@@ -64,7 +64,10 @@ function runCronJob({ object, name }) {
       h("p", "This creates a Job from its template. The schedule and the concurrency policy do not apply."),
       active > 0 && callout("busy", `It already has ${count(active, "running Job")}.`),
     ],
-    run: async () => (location.hash = objectHref("jobs.batch", (await runNow(object)).metadata)),
+    async run() {
+      const job = await runNow(object);
+      location.hash = objectHref("jobs.batch", job.metadata);
+    },
   };
 }
 

@@ -34,7 +34,7 @@ export function serviceColumns(scope, { hasNamespace }) {
   const port = ({ port: number, nodePort, protocol }) => `${number}${nodePort ? `:${nodePort}` : ""}/${protocol}`;
   const withParts = (service) => [service, ...(service.parts ?? [])];
   const ports = (service) =>
-    withParts(service).flatMap((one) => (hasAllPorts(one) ? [] : (one.spec.ports ?? [])).map(port));
+    withParts(service).flatMap((part) => (hasAllPorts(part) ? [] : (part.spec.ports ?? [])).map(port));
   return [
     {
       ...nameColumn(() => "services"),

@@ -38,7 +38,7 @@ export const statusColumn = (statusOf, width = 170) => ({
 
 export function podColumns({ hasNamespace = false, hasNode = true } = {}) {
   const ready = ({ spec, status }) =>
-    `${sum(status?.containerStatuses ?? [], (one) => one.ready)}/${spec.containers.length}`;
+    `${sum(status?.containerStatuses ?? [], (container) => container.ready)}/${spec.containers.length}`;
   const node = ({ spec }) => spec.nodeName && link(objectHref("nodes", { name: spec.nodeName }), spec.nodeName);
   return [
     nameColumn(() => "pods"),
@@ -49,7 +49,7 @@ export function podColumns({ hasNamespace = false, hasNode = true } = {}) {
       title: "Restarts",
       width: 88,
       isMinor: true,
-      value: (pod) => sum(containerStatuses(pod), (one) => one.restartCount),
+      value: (pod) => sum(containerStatuses(pod), (container) => container.restartCount),
     },
     hasNode && { title: "Node", width: 116, isMinor: true, value: ({ spec }) => spec.nodeName, cell: node },
     { title: "IP", width: 125, isMinor: true, value: ({ status }) => status?.podIP },
@@ -60,9 +60,14 @@ export function podColumns({ hasNamespace = false, hasNode = true } = {}) {
 /** Return a function that gives a node's {used, requested, total} of a measure, and its number of `pods`. */
 export function nodeLoad(scope, pods) {
   const usage = nodeUsage(scope);
-  let seen, byNode;
+  let seen;
+  let byNode;
   return ({ metadata: { name }, status }, measure) => {
-    if (seen !== pods.items) byNode = podsByNode((seen = pods.items));
+    // A collection replaces its array after a change, so the pods are grouped once for all nodes.
+    if (seen !== pods.items) {
+      seen = pods.items;
+      byNode = podsByNode(seen);
+    }
     const own = pods.isLoaded ? (byNode.get(name) ?? []) : undefined;
     if (!measure) return { pods: own?.length };
     const requested = own && sum(own, (pod) => podRequest(pod, measure));

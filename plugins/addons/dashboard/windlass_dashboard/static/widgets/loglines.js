@@ -42,7 +42,10 @@ export class LogLines {
     let next = null;
     let earlier = element.lastChild;
     for (const line of newest(this.#pending.splice(0)).reverse()) {
-      while (earlier && this.#times.get(earlier) > line.time) [next, earlier] = [earlier, earlier.previousSibling];
+      while (earlier && this.#times.get(earlier) > line.time) {
+        next = earlier;
+        earlier = earlier.previousSibling;
+      }
       next = element.insertBefore(this.#row(line), next);
     }
     for (let excess = element.childElementCount - KEPT_LINES; excess > 0; excess--) element.firstChild.remove();

@@ -1,7 +1,7 @@
 // The followed logs of some containers, merged, with their toolbar.
 
 import { hrefWith } from "../app/router.js";
-import { LogReader, byTime, runOf, wholeLog } from "../cluster/logs.js";
+import { LogReader, byTime, runOf, fullLog } from "../cluster/logs.js";
 import { h } from "../lib/dom.js";
 import { download } from "../lib/download.js";
 import { count } from "../lib/units.js";
@@ -64,7 +64,7 @@ class LogsPanel {
       if (wanted.has(key)) {
         reader.source = wanted.get(key);
       } else if (!["loading", "following"].includes(reader.state)) {
-        // a deleted pod's last lines may still be arriving
+        // Not sooner, because a deleted pod's last lines may still be arriving.
         reader.close();
         this.#readers.delete(key);
       }
@@ -81,7 +81,8 @@ class LogsPanel {
 
   #startReader(source) {
     const { signal, refresh, query } = this.#scope;
-    const label = { prefix: source.prefix, color: this.#colors++ % COLORS };
+    const label = { prefix: source.prefix, color: this.#colors % COLORS };
+    this.#colors++;
     const tailLines = Math.max(MIN_TAIL_LINES, Math.floor(KEPT_LINES / this.#total));
     const onLines = (lines) => this.#lines.add(lines.map((line) => ({ ...line, ...label })));
     return new LogReader(source, { previous: query.previous, tailLines, signal, onLines, onState: refresh });
@@ -148,7 +149,7 @@ class LogsPanel {
     this.#scope.refresh();
     for (const source of this.#startedSources()) {
       try {
-        const lines = await wholeLog(source, this.#scope.query.previous);
+        const lines = await fullLog(source, this.#scope.query.previous);
         logs.push(lines.map((line) => ({ ...line, prefix: source.prefix })));
       } catch (error) {
         failures.push(failureText({ source, error }));

@@ -62,9 +62,8 @@ function unfetchedResults(job) {
 
 async function resultsIn({ metadata: { namespace, labels } }) {
   if (!labels?.[RUN_LABEL]) return null;
-  return (await list("jobs.batch", { namespace, labelSelector: `${RUN_LABEL}=${labels[RUN_LABEL]}` })).map(
-    unfetchedResults,
-  );
+  const jobs = await list("jobs.batch", { namespace, labelSelector: `${RUN_LABEL}=${labels[RUN_LABEL]}` });
+  return jobs.map(unfetchedResults);
 }
 
 async function namespaceRuns({ metadata: { name } }) {

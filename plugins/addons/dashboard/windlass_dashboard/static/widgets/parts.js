@@ -64,30 +64,11 @@ export function tabs(entries) {
 
 /** Return a short table whose cells may wrap. For long or searchable lists, see `table`. */
 export function grid(titles, rows) {
-  return h(
-    "div",
-    { class: "scroll-x" },
-    h(
-      "table",
-      { class: "grid" },
-      h(
-        "thead",
-        h(
-          "tr",
-          titles.map((title) => h("th", title)),
-        ),
-      ),
-      h(
-        "tbody",
-        rows.map((cells) =>
-          h(
-            "tr",
-            cells.map((cell) => h("td", [cell])),
-          ),
-        ),
-      ),
-    ),
-  );
+  const headers = titles.map((title) => h("th", title));
+  const cell = (content) => h("td", [content]);
+  const row = (contents) => h("tr", contents.map(cell));
+  const table = h("table", { class: "grid" }, h("thead", h("tr", headers)), h("tbody", rows.map(row)));
+  return h("div", { class: "scroll-x" }, table);
 }
 
 export function checkbox(label, isChecked, onChange) {

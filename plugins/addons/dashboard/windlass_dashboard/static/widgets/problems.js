@@ -51,8 +51,8 @@ function failureText({ code, message }) {
 
 function foldedList(problems, isOfRun) {
   const groupsOf = (some) => [...Map.groupBy(some, ({ object, reason }) => `${object.kind}/${reason}`).values()];
-  const isOfNode = ([{ object }]) => object.kind === "Node";
-  const others = groupsOf(problems.filter((problem) => !isOfRun(problem))).sort((a, b) => isOfNode(b) - isOfNode(a));
+  const rank = ([first]) => (first.object.kind === "Node" ? 0 : 1);
+  const others = groupsOf(problems.filter((problem) => !isOfRun(problem))).sort((a, b) => rank(a) - rank(b));
   return h(
     "ul",
     { class: "items" },
@@ -62,12 +62,8 @@ function foldedList(problems, isOfRun) {
 }
 
 function foldedItem(group, { areRuns = false } = {}) {
-  const [
-    {
-      object: { kind },
-      reason,
-    },
-  ] = group;
+  const { reason } = group[0];
+  const { kind } = group[0].object;
   const objects = [...new Map(group.map(({ object }) => [nameOf(object), object])).values()];
   const byNamespace = [...Map.groupBy(objects, ({ namespace }) => namespace)].sort(
     ([, a], [, b]) => b.length - a.length,

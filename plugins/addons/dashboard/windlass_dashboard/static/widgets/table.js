@@ -38,12 +38,8 @@ class Table {
   #count = h("span", { class: "muted" });
 
   constructor(scope, options) {
-    const { isPage, sort, toolbar, wraps } = (this.#options = {
-      sources: [],
-      key: keyOf,
-      empty: "Nothing here.",
-      ...options,
-    });
+    this.#options = { sources: [], key: keyOf, empty: "Nothing here.", ...options };
+    const { isPage, sort, toolbar, wraps } = this.#options;
     this.#search = (isPage && scope.query.q) || "";
     this.#sort = (isPage && scope.query.sort) || sort || "Name";
     this.#table.classList.toggle("wraps", Boolean(wraps));
@@ -74,7 +70,8 @@ class Table {
     this.#columns = (typeof columns === "function" ? columns() : columns).filter(Boolean);
     this.#total = all.length;
     this.#rows = this.#sorted(this.#matching(all));
-    const [shown, total] = [this.#rows.length, this.#total].map((number) => number.toLocaleString("en"));
+    const shown = this.#rows.length.toLocaleString("en");
+    const total = this.#total.toLocaleString("en");
     const nothing =
       this.#rows.length === 0 && emptyState(all.length > 0 ? `Nothing matches “${this.#search}”.` : empty);
     update(this.#count, !pending && (shown === total ? `${total} total` : `${shown} of ${total}`));

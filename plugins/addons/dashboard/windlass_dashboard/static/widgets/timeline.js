@@ -12,9 +12,9 @@ const DAY_MILLISECONDS = 86_400_000;
 export function usagePlots({ series, since, until }) {
   if (!series) return emptyState("This API server is too old to report usage over time.");
   if (series.length === 0) return emptyState("Nothing ran in this period.");
-  const devices = [...new Set(series.flatMap((one) => Object.keys(one.devices)))].sort();
+  const devices = [...new Set(series.flatMap((group) => Object.keys(group.devices)))].sort();
   const measures = [
-    ...devices.map((name) => ({ title: deviceTitle(name, devices), valuesOf: (one) => one.devices[name] })),
+    ...devices.map((name) => ({ title: deviceTitle(name, devices), valuesOf: (group) => group.devices[name] })),
     { title: "CPU cores", valuesOf: ({ cpu }) => cpu },
     { title: "Running pods", valuesOf: ({ pods }) => pods },
   ];
@@ -37,10 +37,10 @@ export function usagePlots({ series, since, until }) {
 
 /** Give the largest groups a layer each, and let the rest share the last one. */
 function layersOf(series, { valuesOf }) {
-  const total = (one) => sum(valuesOf(one) ?? [], Number);
+  const total = (group) => sum(valuesOf(group) ?? [], Number);
   const sorted = series.toSorted((a, b) => total(b) - total(a));
   const rest = sorted.length > COLORS ? sorted.splice(COLORS - 1) : [];
-  const layers = sorted.map((one) => ({ name: one.name || "none", members: [one] }));
+  const layers = sorted.map((group) => ({ name: group.name || "none", members: [group] }));
   return rest.length > 0 ? [...layers, { name: `${rest.length} others`, members: rest }] : layers;
 }
 
@@ -55,7 +55,9 @@ function stepTimes(since, until, steps) {
 }
 
 function stackedBars({ title, valuesOf }, layers, times) {
-  const stacks = times.map((_, step) => layers.map(({ members }) => sum(members, (one) => valuesOf(one)?.[step] ?? 0)));
+  const stacks = times.map((_, step) =>
+    layers.map(({ members }) => sum(members, (group) => valuesOf(group)?.[step] ?? 0)),
+  );
   const totals = stacks.map((stack) => sum(stack, Number));
   const peak = Math.max(...totals);
   const bar = (stack, step) =>

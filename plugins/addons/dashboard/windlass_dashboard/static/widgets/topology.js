@@ -38,21 +38,24 @@ export function topology(scope, namespace, pods, service) {
     const targets = [`nodes/${pod.spec.nodeName}`, ...claimsOf(pod).map((name) => `${CLAIMS}/${name}`)];
     return box("pods", pod.metadata.name, `Pod · ${label}`, level, targets);
   });
-  const serving = service ? [service] : groupServices(services).filter((one) => pods.some((pod) => selects(one, pod)));
-  const shownAs = (name) => serving.find((one) => named([one, ...(one.parts ?? [])], name))?.metadata.name;
-  const serviceBoxes = serving.map((one) => {
-    const targets = shown.filter((pod) => selects(one, pod)).map(({ metadata }) => `pods/${metadata.name}`);
-    return box("services", one.metadata.name, `Service · ${addressOf(one)}`, "idle", targets);
+  const serving = service
+    ? [service]
+    : groupServices(services).filter((candidate) => pods.some((pod) => selects(candidate, pod)));
+  const shownAs = (name) =>
+    serving.find((candidate) => named([candidate, ...(candidate.parts ?? [])], name))?.metadata.name;
+  const serviceBoxes = serving.map((shownService) => {
+    const targets = shown.filter((pod) => selects(shownService, pod)).map(({ metadata }) => `pods/${metadata.name}`);
+    return box("services", shownService.metadata.name, `Service · ${addressOf(shownService)}`, "idle", targets);
   });
   const ingressBoxes = ingresses
-    .filter((one) => servicesOf(one).some(shownAs))
-    .map((one) =>
+    .filter((ingress) => servicesOf(ingress).some(shownAs))
+    .map((ingress) =>
       box(
         INGRESSES,
-        one.metadata.name,
-        `Ingress · ${one.spec.rules?.[0]?.host ?? "any host"}`,
+        ingress.metadata.name,
+        `Ingress · ${ingress.spec.rules?.[0]?.host ?? "any host"}`,
         "idle",
-        servicesOf(one).map((name) => `services/${shownAs(name)}`),
+        servicesOf(ingress).map((name) => `services/${shownAs(name)}`),
       ),
     );
   const place = (id, kind, objects, statusOf) => (name) => {
@@ -83,18 +86,15 @@ const distinct = (names) => [...new Set(names.filter(Boolean))];
 function draw(columns) {
   if (columns.length === 0) return h("p", { class: "note" }, "There are no pods.");
   const rows = Math.max(...columns.map(({ length }) => length));
-  const boxes = new Map(
-    columns.flatMap((column, index) =>
-      column.map((box, row) => [
-        box.key,
-        {
-          ...box,
-          x: 1 + index * (BOX.width + BOX.gapX),
-          y: 1 + (row + (rows - column.length) / 2) * (BOX.height + BOX.gapY),
-        },
-      ]),
-    ),
-  );
+  const boxes = new Map();
+  for (const [index, column] of columns.entries()) {
+    const x = 1 + index * (BOX.width + BOX.gapX);
+    const firstRow = (rows - column.length) / 2; // centers a short column
+    for (const [row, box] of column.entries()) {
+      const y = 1 + (firstRow + row) * (BOX.height + BOX.gapY);
+      boxes.set(box.key, { ...box, x, y });
+    }
+  }
   const width = 2 + columns.length * (BOX.width + BOX.gapX) - BOX.gapX;
   const height = 2 + rows * (BOX.height + BOX.gapY) - BOX.gapY;
   const edges = [...boxes.values()].flatMap((from) =>
@@ -119,7 +119,9 @@ function draw(columns) {
 }
 
 function drawEdge(from, to) {
-  const [startX, startY, endY] = [from.x + BOX.width, from.y + BOX.height / 2, to.y + BOX.height / 2];
+  const startX = from.x + BOX.width;
+  const startY = from.y + BOX.height / 2;
+  const endY = to.y + BOX.height / 2;
   const middle = (startX + to.x) / 2;
   return svg("path", { d: `M${startX},${startY} C${middle},${startY} ${middle},${endY} ${to.x},${endY}` });
 }

@@ -12,7 +12,8 @@ export const CONFIG_VIEW = {
     const revealed = new Set();
     const secretEntry = ([key, encoded]) => {
       const onclick = () => {
-        if (!revealed.delete(key)) revealed.add(key);
+        if (revealed.has(key)) revealed.delete(key);
+        else revealed.add(key);
         scope.refresh();
       };
       const verb = revealed.has(key) ? "Hide" : "Show";

@@ -58,7 +58,13 @@ export const historyCards = (scope, object) => [eventsCard(scope, object), condi
 
 function conditionsCard({ status }) {
   const conditions = Array.isArray(status?.conditions) ? status.conditions : [];
-  const row = (one) => [one.type, one.status, age(one.lastTransitionTime), one.reason, one.message];
+  const row = (condition) => [
+    condition.type,
+    condition.status,
+    age(condition.lastTransitionTime),
+    condition.reason,
+    condition.message,
+  ];
   return (
     conditions.length > 0 &&
     card("Conditions", grid(["Type", "Status", "Since", "Reason", "Message"], conditions.map(row)))

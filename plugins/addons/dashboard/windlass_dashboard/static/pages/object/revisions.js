@@ -48,7 +48,8 @@ function revisionSummary(id, { number, template, cause, metadata }) {
 /** By default, the previous revision is compared with the current one. */
 function comparison(revisions, chosen, choose) {
   const named = (side) => revisions.find(({ number }) => String(number) === chosen[side]);
-  const [from, to] = [named("from") ?? revisions[1], named("to") ?? revisions[0]];
+  const from = named("from") ?? revisions[1];
+  const to = named("to") ?? revisions[0];
   const field = (label, side, selected) =>
     h(
       "label",
@@ -57,8 +58,8 @@ function comparison(revisions, chosen, choose) {
       h(
         "select",
         { "aria-label": label, onchange: ({ target }) => choose(side, target.value) },
-        revisions.map((one) =>
-          h("option", { value: one.number, selected: one === selected }, `Revision ${one.number}`),
+        revisions.map((revision) =>
+          h("option", { value: revision.number, selected: revision === selected }, `Revision ${revision.number}`),
         ),
       ),
     );

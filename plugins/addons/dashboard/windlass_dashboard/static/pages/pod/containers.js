@@ -14,18 +14,18 @@ export function chosenContainer(scope, current) {
     ({ name }) => name,
   );
   const wanted = [scope.query.container, metadata.annotations?.["kubectl.kubernetes.io/default-container"]];
-  const name = wanted.find((one) => names.includes(one)) ?? names[0];
+  const name = wanted.find((candidate) => names.includes(candidate)) ?? names[0];
   const onchange = ({ target }) => (location.hash = hrefWith({ container: target.value }));
   return {
     name,
     status: () =>
       [...containerStatuses(current()), ...(current().status?.ephemeralContainerStatuses ?? [])].find(
-        (one) => one.name === name,
+        (candidate) => candidate.name === name,
       ),
     field: h(
       "select",
       { "aria-label": "Container", onchange },
-      names.map((one) => h("option", { selected: one === name }, one)),
+      names.map((candidate) => h("option", { selected: candidate === name }, candidate)),
     ),
   };
 }

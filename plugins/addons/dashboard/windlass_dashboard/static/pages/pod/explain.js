@@ -33,18 +33,22 @@ export function explainTab(scope, current) {
 
 function explanation(scope, current) {
   const { namespace, name } = current().metadata;
-  let result, error, running, placement;
+  let result;
+  let error;
+  let running; // the AbortController of the request in flight
+  let placement;
   let showsAll = false;
   const evaluate = async () => {
     running?.abort();
-    const own = (running = new AbortController());
-    const signal = AbortSignal.any([own.signal, scope.signal]);
+    running = new AbortController();
+    const signal = AbortSignal.any([running.signal, scope.signal]);
     const outcome = await call(`/explain/${namespace}/${name}`, { signal }).then(
-      (body) => [body],
-      (failure) => [null, failure],
+      (body) => ({ body }),
+      (failure) => ({ body: null, failure }),
     );
-    if (signal.aborted) return;
-    [result, error] = outcome;
+    if (signal.aborted) return; // a newer request has replaced this one, or the user has left
+    result = outcome.body;
+    error = outcome.failure;
     running = null;
     scope.refresh();
   };
@@ -97,7 +101,7 @@ const nodeCell = (name, chosen) => [link(objectHref("nodes", { name }), name), n
 function filtersCard(nodes, chosen) {
   const plugins = [...new Set(nodes.flatMap(({ reasons }) => reasons.map(({ plugin }) => plugin)))];
   const result = (node, plugin) => {
-    const reasons = node.reasons.filter((one) => one.plugin === plugin).map(({ reason }) => reason);
+    const reasons = node.reasons.filter((rejection) => rejection.plugin === plugin).map(({ reason }) => reason);
     return reasons.length > 0 ? h("span", { class: "rejected" }, reasons.join("; ")) : muted("passed");
   };
   const row = (node) => [

@@ -57,7 +57,7 @@ function containersCard(pod) {
   const row =
     (isInit) =>
     ({ name, image, resources = {} }) => {
-      const status = containerStatuses(pod).find((one) => one.name === name);
+      const status = containerStatuses(pod).find((entry) => entry.name === name);
       const last = status?.lastState?.terminated;
       const amount = (measure) => `${resources.requests?.[measure] ?? "–"} / ${resources.limits?.[measure] ?? "–"}`;
       return [

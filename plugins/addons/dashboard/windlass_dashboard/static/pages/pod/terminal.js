@@ -11,7 +11,9 @@ import { muted } from "../../widgets/parts.js";
 import { emptyState, permissionState } from "../../widgets/states.js";
 import { chosenContainer } from "./containers.js";
 
-const [STDIN, ERROR, RESIZE] = [0, 3, 4];
+const STDIN = 0;
+const ERROR = 3;
+const RESIZE = 4;
 const SHELL = ["sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh"];
 
 export function terminalTab(scope, current) {
@@ -84,11 +86,14 @@ class Shell {
       this.#report("Connected");
     };
     socket.onmessage = ({ data }) => {
-      const [channel, payload] = [new Uint8Array(data)[0], new Uint8Array(data, 1)];
-      if (channel !== ERROR)
+      const channel = new Uint8Array(data)[0];
+      const payload = new Uint8Array(data, 1);
+      if (channel !== ERROR) {
         this.frame.contentWindow?.postMessage(payload, "*"); // a sandboxed frame has no origin
-      else if (payload.length > 0)
-        this.close(JSON.parse(new TextDecoder().decode(payload)).message ?? "The shell has exited.");
+      } else if (payload.length > 0) {
+        const status = JSON.parse(new TextDecoder().decode(payload));
+        this.close(status.message ?? "The shell has exited.");
+      }
     };
     socket.onclose = () => this.close("The connection was lost.");
     return socket;

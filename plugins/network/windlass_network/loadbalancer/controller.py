@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from windlass import NotFoundError, Obj
+from windlass import NotFoundError, Obj, ObjView
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, NODES, SERVICES
 from windlass.client import WorkQueue, reconcile_loop
@@ -340,6 +340,6 @@ def _request(service: Obj) -> tuple[Any, ...]:
     return service["spec"], sharing_key(service), requested_addresses(service)
 
 
-def _sharing_keys(service: Obj) -> list[str]:
+def _sharing_keys(service: ObjView) -> list[str]:
     key = sharing_key(service)
     return [key] if key else []

@@ -37,7 +37,8 @@ export function resourceOf({ apiVersion = "v1", kind }) {
 export function pathOf({ group, version, plural, namespaced }, { namespace, name } = {}, subresource = "") {
   const root = group ? ["apis", group, version] : ["api", version];
   const segments = [...root, ...(namespaced && namespace ? ["namespaces", namespace] : []), plural, name, subresource];
-  const dots = segments.find((segment) => segment === "." || segment === ".."); // a browser resolves these even if they are escaped
+  // A browser resolves these even if they are escaped.
+  const dots = segments.find((segment) => segment === "." || segment === "..");
   if (dots) throw new ApiError({ code: 400, message: `"${dots}" is not a valid name` });
   return `/${segments.filter(Boolean).map(encodeURIComponent).join("/")}`;
 }

@@ -10,7 +10,10 @@ from windlass.plugin.interfaces.cluster_view import PodRequirements
 
 
 class Sharing(Enum):
-    """The `sharing` attribute of a built-in row-local plugin. If one lacks it, all results are cached per class."""
+    """The `sharing` attribute of a built-in row-local plugin. If one lacks it, all results are cached per class.
+
+    A plugin that has it reads nodes and columns, and never the placed pods or their tallies.
+    """
 
     PER_SHAPE = auto()
     """The plugin reads only what `shape_of` does."""

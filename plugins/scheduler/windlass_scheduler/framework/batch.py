@@ -124,7 +124,7 @@ class BatchPlanner:
         if self._table.size and not state.rejected:
             row = self._best_row(state, pod)
             if row is not None:
-                state.streak = state.streak + 1 if state.placed_at == self._table.version else 0
+                state.streak = state.streak + 1 if state.placed_at >= self._table.columns_version else 0
                 self._assume(pod, row, state.skipped)
                 state.placed_at = self._table.version
                 self._advance(state, pod, row, max(more, state.streak) if state.is_shared else more)
@@ -291,6 +291,10 @@ class BatchPlanner:
         same_plugins = self._set_active_plugins(state, found)
         if state.named is not None or (is_current and same_plugins):
             return
+        ignores_labels = self._framework.pod_reading_plugins <= state.only_local
+        if same_plugins and ignores_labels and state.version >= table.columns_version:
+            state.version = table.version  # every binding may add labels, which must not cost the look-ahead
+            return
         # Invalidate first, so that a plugin failure cannot leave a partly updated cache marked as current.
         version = state.version
         state.version = -1
@@ -305,7 +309,7 @@ class BatchPlanner:
         state.version = table.version
         if state.levels:
             state.disturbed = state.used < 2
-        elif table.version == version + 1:
+        elif table.columns_version == version + 1:
             state.disturbed = False
         state.levels = []
         state.used = 0

@@ -79,6 +79,10 @@ def _sharing(plugin: Any) -> Any:
     return Sharing.PER_SHAPE if getattr(plugin, "per_shape", False) else getattr(plugin, "sharing", None)
 
 
+def _reads_only_columns(plugin: Any) -> bool:
+    return isinstance(getattr(plugin, "sharing", None), Sharing)
+
+
 def _has_state(plugin: Any) -> bool:
     """Return whether a plugin's results may depend on its own record of placements, which the cache cannot see."""
     return all(any(callable(getattr(plugin, name, None)) for name in names) for names in (_SEES_PLACEMENTS, _CACHEABLE))
@@ -156,6 +160,8 @@ class Framework:
         self.per_pod_plugins = frozenset(name for name, how in sharing.items() if how is Sharing.PER_POD)
         self.shares_shapes = all(isinstance(how, Sharing) for how in sharing.values())
         """Whether pods of different classes can share cached results."""
+        self.pod_reading_plugins = frozenset(loaded.name for loaded in cached if not _reads_only_columns(loaded.plugin))
+        """The row-local plugins whose results may depend on the labels of placed pods."""
         self._replacing = [
             loaded.name for loaded in plugins if getattr(loaded.plugin, "replaces_default_scores", False)
         ]
@@ -251,8 +257,10 @@ class Framework:
 
     def _track(self, extension_point: str, pod: PodInfo, node_name: str) -> None:
         for loaded in self._with(extension_point):
-            with suppress(PluginFailureError):  # logged and counted
+            try:
                 self._call(loaded, extension_point, pod, node_name)
+            except PluginFailureError:
+                continue  # logged and counted
 
     # -- the queue
 

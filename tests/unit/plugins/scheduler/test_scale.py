@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from tests.support.scheduler_cluster import running, settle
+from windlass.plugin.interfaces.scheduler import Rejection, SchedulerPluginRegistration
 from windlass_scheduler import default_preemption
 from windlass_scheduler.framework import loop
 from windlass_scheduler.framework.batch import TIE_SPAN, BatchPlanner
@@ -45,6 +46,44 @@ def test_pods_of_one_shape_share_their_evaluation(build, monkeypatch):
     nodes = {core.place(app_pod(build, f"p{index}", f"app:{index}", owner=f"o{index}")) for index in range(100)}
     assert len(nodes) == 100
     assert sum(rows) < 20 * 200
+
+
+def test_labels_from_a_binding_cost_no_evaluation(build, monkeypatch):
+    scored = record(monkeypatch, NodeResourcesFit, "score")
+
+    def place_all(labels):
+        scored.clear()
+        core = build.core([build.node(f"n{index}") for index in range(20)])
+        nodes = []
+        for index in range(50):
+            nodes.append(core.place(build.pod(f"p{index}")))
+            core.add(build.pod(f"p{index}", labels=labels), nodes[-1])
+        return nodes, len(scored)
+
+    assert place_all({"zone": "a"}) == place_all({})
+
+
+def test_a_row_local_plugin_sees_new_labels_of_placed_pods(build):
+    class AvoidNoisy:
+        def filter(self, _pod, nodes):
+            noisy = nodes.tally("noisy", lambda: lambda other: int("noisy" in other.labels))
+            return [Rejection("noisy", noisy.by_node() > 0)]
+
+    core = build.core([build.node("n0")], [SchedulerPluginRegistration("AvoidNoisy", lambda _: AvoidNoisy())])
+    assert core.place(build.pod("first"), more=20) == "n0"
+    core.add(build.pod("first", labels={"noisy": "yes"}), "n0")
+    assert "1 noisy" in core.place(build.pod("second"), more=19)
+
+
+def test_anti_affinity_sees_new_labels_of_placed_pods(build):
+    term = {"labelSelector": {"matchLabels": {"noisy": "yes"}}, "topologyKey": "kubernetes.io/hostname"}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    core = build.core([build.node("n0")])
+    assert core.place(build.pod("first", affinity=affinity), more=20) == "n0"
+    core.add(build.pod("first", labels={"noisy": "yes"}, affinity=affinity), "n0")
+    assert "anti-affinity" in core.place(build.pod("second", affinity=affinity), more=19)
+    core.add(build.pod("first", affinity=affinity), "n0")
+    assert core.place(build.pod("second", affinity=affinity), more=19) == "n0"
 
 
 @pytest.mark.parametrize("seed", range(15))

@@ -18,7 +18,8 @@ def device_resource(pod: PodRequirements) -> str:
     """Return the extended resource that a pod requests, or ''. Of several, return the shared or the first by name."""
     if pod.device_share is not None:
         return pod.device_share.resource
-    return min((name for name, amount in pod.requests.items() if amount and "/" in name), default="")
+    names = [name for name, amount in pod.requests.items() if amount and "/" in name]
+    return min(names) if names else ""
 
 
 class Shape(NamedTuple):

@@ -38,6 +38,24 @@ def _read_allocatable(status: Mapping[str, Any]) -> dict[str, int]:
     return {name: resource_amount(name, text) for name, text in amounts.items()}
 
 
+def _accounted(pod: PodInfo) -> tuple[object, ...]:
+    """Return everything that the table counts of a pod, except for its labels."""
+    requirements = pod.requirements
+    neighbour = requirements.neighbour
+    return (
+        pod.priority,
+        pod.device,
+        requirements.requests,
+        requirements.nonzero_requests,
+        requirements.device_share,
+        requirements.host_ports,
+        requirements.owner_uid,
+        neighbour.pod_affinity,
+        neighbour.pod_anti_affinity,
+        neighbour.terminating,
+    )
+
+
 class RemovedPods(NamedTuple):
     """Pods whose removal from some rows is simulated, and their resources in the layout of `NodeTable.held`."""
 
@@ -65,6 +83,8 @@ class NodeTable:
     `size` rows are in use, and `valid` marks those with a node. `version` increases with each change. `row_versions`
     has each row's last change, and `whole_version` the last change that may affect all rows. Arrays are longer than
     `size`. All resources in use on a node form one column of `held`, so adding or removing a pod is one addition.
+
+    `columns_version` is the last change other than an update of a pod that affects no column, such as new labels.
     """
 
     def __init__(self) -> None:
@@ -72,6 +92,7 @@ class NodeTable:
         self.size = 0
         self.version = 0
         self.whole_version = 0
+        self.columns_version = 0
         self.node_count = 0
         self.resources: dict[str, int] = {}
         self.allocatable: Counts = np.zeros((4, capacity), dtype=np.int64)
@@ -127,6 +148,7 @@ class NodeTable:
             self.namespace_labels[name] = labels
         self.placements.tallies.clear()
         self.version += 1
+        self.columns_version = self.version
         return True
 
     # -- nodes
@@ -140,6 +162,7 @@ class NodeTable:
         if self.images.set_row(row, (obj.get("status") or {}).get("images") or ()):
             self.version += 1
             self.whole_version = self.version
+            self.columns_version = self.version
         if self.valid[row] and self._same_scheduling_fields(row, obj):
             self._objects[row] = obj
             return False
@@ -231,6 +254,7 @@ class NodeTable:
     def _touch(self, row: int) -> None:
         self.version += 1
         self.row_versions[row] = self.version
+        self.columns_version = self.version
 
     # -- resources
 
@@ -292,18 +316,25 @@ class NodeTable:
         self._assumed.discard(pod.uid)
         current = self.placements.get(pod.uid)
         row = self.rows.get(node_name)
-        in_place = current is not None and row == self.placements.row_of(pod.uid)
-        if (
-            in_place
-            and current is not None
-            and (current.requirements, current.priority, current.device) == (pod.requirements, pod.priority, pod.device)
-        ):
-            self.placements.replace(pod)
+        in_place = row == self.placements.row_of(pod.uid)
+        if current is not None and in_place and _accounted(current) == _accounted(pod):
+            self._replace(current, pod, node_name)
             return
         if current is not None:
             self.remove_pod(pod.uid)
             row = self.rows.get(node_name)
         self._place(pod, self._new_row(node_name) if row is None else row)
+
+    def _replace(self, old: PodInfo, new: PodInfo, node_name: str) -> None:
+        """Update a pod whose columns stay the same, as when its binding adds the node's topology labels."""
+        self.placements.replace(new)
+        if new.requirements is old.requirements:
+            return
+        for follower in self.followers:
+            follower.remove_pod(old, node_name)
+            follower.add_pod(new, node_name)
+        self.version += 1
+        self.row_versions[self.rows[node_name]] = self.version
 
     def remove_pod(self, uid: str) -> int | None:
         """Remove a pod and return its row, or None if it was not placed."""

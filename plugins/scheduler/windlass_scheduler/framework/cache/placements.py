@@ -129,8 +129,13 @@ class Placements:
         return pod, row
 
     def replace(self, pod: PodInfo) -> None:
-        """Swap in a newer version of a pod with the same requirements and priority."""
-        self._rows[self._row_of[pod.uid]][pod.uid] = pod
+        """Swap in a newer version of a pod with the same priority, owner, host ports and affinity terms."""
+        row = self._row_of[pod.uid]
+        old_neighbour = self._rows[row][pod.uid].requirements.neighbour
+        self._rows[row][pod.uid] = pod
+        if pod.requirements.neighbour is not old_neighbour:
+            self.tallies.change(old_neighbour, row, -1)
+            self.tallies.change(pod.requirements.neighbour, row, 1)
 
     def _count(self, requirements: PodRequirements, row: int, delta: int) -> None:
         neighbour = requirements.neighbour

@@ -48,7 +48,7 @@ class LimitRanger:
         if request.obj["metadata"].get("deletionTimestamp"):
             return ()  # it is being deleted, so only finalizers change
         ranges = request.reader.list(RANGES, request.namespace)
-        if _count_checks(request.obj, ranges) > MAX_CHECKS:
+        if ranges and _count_checks(request.obj, ranges) > MAX_CHECKS:
             raise ForbiddenError(
                 f'{request.resource} "{request.name}" is forbidden: its containers and the namespace\'s LimitRanges '
                 f"need more than {MAX_CHECKS:,} checks; use fewer containers or limits",

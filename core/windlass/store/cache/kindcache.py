@@ -330,9 +330,10 @@ class KindCache:
     def _watchers_for(self, change: CacheChange) -> list[Watcher]:
         watchers = list(self._watchers)
         if self._indexed_watchers:
-            pairs = {
-                pair for cached in (change.old, change.new) if cached is not None for pair in cached.fields.items()
-            }
+            pairs: set[tuple[str, str]] = set()
+            for cached in (change.old, change.new):
+                if cached is not None:
+                    pairs.update(cached.fields.items())
             for pair in pairs & self._indexed_watchers.keys():
                 watchers += self._indexed_watchers[pair]
         return watchers

@@ -52,7 +52,7 @@ def drop_volumes_without_image(spec: Obj, path: str) -> list[str]:
 
 def drop_added_fields(spec: Obj, stored: Obj, path: str) -> list[str]:
     """Drop the fields from an immutable PodSpec that was stored without any of them, and return the warnings."""
-    if has_formerly_dropped_fields(stored):
+    if spec == stored or has_formerly_dropped_fields(stored):
         return []
     warnings: list[str] = []
     for place, holder, field in list(_used_fields(spec, path)):

@@ -53,6 +53,14 @@ class _Postings(Generic[T]):
     def under(self, pairs: Iterable[_Pair]) -> Iterator[T]:
         return chain.from_iterable(self._items.get(pair, ()) for pair in pairs)
 
+    def union(self, pairs: Iterable[_Pair]) -> Collection[T]:
+        """Return the items that have any of the pairs, each once."""
+        items: dict[T, None] = {}
+        for pair in pairs:
+            if pair in self._items:
+                items.update(self._items[pair])
+        return items
+
     def rarest(self, selection: Selection) -> Sequence[_Pair]:
         """Return the suitable list of pairs with the fewest items.
 
@@ -104,6 +112,8 @@ class SelectorIndex(Generic[T]):
 
     def put(self, item: T, selections: Sequence[Selection]) -> None:
         """Set what an item selects: the union of the selections. Without any, the item is removed."""
+        if not selections and item not in self._entries:
+            return
         old, old_pairs = self._entries.get(item, ((), ()))
         if old == selections:
             return
@@ -118,8 +128,9 @@ class SelectorIndex(Generic[T]):
         """Return the items that select an object with this namespace and these labels."""
         if not self._entries:
             return []
-        return [
-            item
-            for item in dict.fromkeys(self._postings.under(_pairs(namespace, labels)))
-            if any(selection.matches(namespace, labels) for selection in self._entries[item][0])
-        ]
+        found = []
+        for item in self._postings.union(_pairs(namespace, labels)):
+            selections, _ = self._entries[item]
+            if any(selection.matches(namespace, labels) for selection in selections):
+                found.append(item)
+        return found

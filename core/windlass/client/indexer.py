@@ -95,10 +95,12 @@ class Indexer:
     def put(self, key: Key, obj: Obj) -> None:
         """Add or replace an object."""
         old = self._objects.get(key)
-        if old is None or _labels(old) != _labels(obj):
-            if old is not None:
-                self._by_labels.discard(key, key[0], _labels(old))
-            self._by_labels.add(key, key[0], _labels(obj))
+        labels = _labels(obj)
+        if old is None:
+            self._by_labels.add(key, key[0], labels)
+        elif _labels(old) != labels:
+            self._by_labels.discard(key, key[0], _labels(old))
+            self._by_labels.add(key, key[0], labels)
         self._objects[key] = obj
         self._by_namespace.setdefault(key[0], {})[key] = obj
         for function, index in self._selectors.values():

@@ -12,6 +12,7 @@ import asyncio
 import random
 from collections.abc import Callable, Iterable, KeysView, Mapping
 from contextlib import aclosing
+from functools import partial
 from typing import Any
 
 from prometheus_client import Counter
@@ -84,7 +85,8 @@ class Informer:
         self._fail_fast = fail_fast
         self._indexer = Indexer()
         self._parts = SharedParts()
-        self._handlers: list[Handler] = []
+        self._handlers: dict[object, Handler] = {}
+        """By a token for each registration, in their order."""
         self._synced = asyncio.Event()
         self._was_not_served = asyncio.Event()
         self._has_hidden_objects = False
@@ -149,16 +151,15 @@ class Informer:
 
         With `replay`, the handler first receives every cached object as ADDED.
         """
-        self._handlers.append(handler)
+        token = object()
+        self._handlers[token] = handler
         if replay:
             for obj in self.list():
                 self._notify((handler,), "ADDED", None, obj)
+        return partial(self._remove_handler, token)
 
-        def stop() -> None:
-            if handler in self._handlers:
-                self._handlers.remove(handler)
-
-        return stop
+    def _remove_handler(self, token: object) -> None:
+        self._handlers.pop(token, None)
 
     async def subscribe(self, handler: Handler) -> Callable[[], None]:
         """Like `on_event` with `replay`, but let other tasks run during the replay. Use it for large collections.
@@ -168,10 +169,11 @@ class Informer:
         pending = self._indexer.copy()
 
         def forward(event_type: str, old: Obj | None, new: Obj | None) -> None:
-            if not pending or namespaced_name(new or old or {}) not in pending:
+            if namespaced_name(new or old or {}) not in pending:
                 handler(event_type, old, new)
 
-        stop = self.on_event(forward)
+        token = object()
+        self._handlers[token] = forward
         try:
             async for part in slices(list(pending), OBJECT_COST):
                 for key in part:
@@ -180,10 +182,10 @@ class Informer:
                     if obj is not None:
                         self._notify((handler,), "ADDED", None, obj)
         except BaseException:
-            stop()
+            self._remove_handler(token)
             raise
-        pending.clear()  # frees its table
-        return stop
+        self._handlers[token] = handler
+        return partial(self._remove_handler, token)
 
     @property
     def has_synced(self) -> bool:
@@ -352,12 +354,12 @@ class Informer:
         if old is not None and old["metadata"].get("resourceVersion") == obj["metadata"].get("resourceVersion"):
             return
         self._indexer.put(key, obj)
-        self._notify(self._handlers, "ADDED" if old is None else "MODIFIED", old, obj)
+        self._notify(self._handlers.values(), "ADDED" if old is None else "MODIFIED", old, obj)
 
     def _drop(self, key: tuple[str, str], last: Obj | None) -> None:
         old = self._indexer.remove(key)
         if old is not None:
-            self._notify(self._handlers, "DELETED", last or old, None)
+            self._notify(self._handlers.values(), "DELETED", last or old, None)
 
     def _notify(self, handlers: Iterable[Handler], event_type: str, old: Obj | None, new: Obj | None) -> None:
         for handler in tuple(handlers):

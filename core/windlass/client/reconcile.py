@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import time
 from collections.abc import Awaitable, Callable
+from functools import cache
 
 from prometheus_client import Counter, Histogram
 
@@ -61,7 +62,7 @@ async def _work(queue: WorkQueue, reconcile: Reconcile, controller: str) -> None
 async def reconcile_once(queue: WorkQueue, reconcile: Reconcile, key: str, controller: str) -> None:
     """Reconcile one key, and requeue it if necessary. Raises only on cancellation."""
     try:
-        with RECONCILE_SECONDS.labels(controller).time():
+        with _duration_metric(controller).time():
             again = await reconcile(key)
     except ConflictError as error:
         RECONCILES.labels(controller, "conflict").inc()
@@ -77,10 +78,21 @@ async def reconcile_once(queue: WorkQueue, reconcile: Reconcile, key: str, contr
     except Exception as error:  # noqa: BLE001 - the top of the loop: one bad key must not stop the others
         _failed(queue, key, controller, error)
     else:
-        RECONCILES.labels(controller, "ok").inc()
+        _success_metric(controller).inc()
         queue.forget(key)
         if again is not None:
             queue.add_after(key, again)
+
+
+@cache
+def _duration_metric(controller: str) -> Histogram:
+    """Return a controller's series. It is cached, because `labels` validates its arguments and takes a lock."""
+    return RECONCILE_SECONDS.labels(controller)
+
+
+@cache
+def _success_metric(controller: str) -> Counter:
+    return RECONCILES.labels(controller, "ok")
 
 
 def _failed(queue: WorkQueue, key: str, controller: str, error: Exception) -> None:

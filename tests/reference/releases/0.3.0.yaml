@@ -26,6 +26,7 @@ suites:
     - integration/plugins/test_up.py
     - integration/testing/test_client_defaults.py
 moved:
+  windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
   find_rival: find_blocking_ingress
   windlass.plugin.kubelet: windlass_hostlib.kubelet
   windlass.store.zookeeper.encryption: windlass.store.encryption

@@ -30,7 +30,7 @@ from windlass.plugin.interfaces.proxy import ProxyDriver
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.isolation.watchdog import watched_loop
-from windlass.plugin.loading.in_use import read_in_use, write_in_use
+from windlass.plugin.loading.in_use import read_extra_runtimes, read_in_use, write_in_use
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving.api_servers import MEMORY
@@ -219,8 +219,7 @@ def _extra_runtimes(config: AgentConfig, manager: PluginManager) -> list[str]:
     default = choose_runtime(config.runtime)
     if default == "hollow":
         return []
-    in_use = [name.removeprefix("runtimes/") for name in read_in_use(config.data_dir) if name.startswith("runtimes/")]
-    names = set(in_use[:-1]) | _listed_runtimes(manager)
+    names = set(read_extra_runtimes(config.data_dir)) | _listed_runtimes(manager)
     return sorted(names - {default})
 
 

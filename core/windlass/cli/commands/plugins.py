@@ -331,5 +331,5 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
     click.echo(f"{distribution} is uninstalled. A running cluster unloads it after `windlass restart`")
     if in_use:
         click.echo(
-            "A node that still uses its driver can neither restart nor clean up until you reinstall it", err=True
+            "But a node that still uses its driver can neither restart nor clean up until you reinstall it", err=True
         )

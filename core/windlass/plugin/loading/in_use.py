@@ -44,6 +44,16 @@ def read_in_use(agent_dir: Path) -> dict[str, str]:
         return {}
 
 
+def read_extra_runtimes(agent_dir: Path) -> dict[str, str]:
+    """Return the plugin of each extra runtime that may still have pods, by the runtime's name."""
+    runtimes = [
+        (driver.removeprefix("runtimes/"), plugin)
+        for driver, plugin in read_in_use(agent_dir).items()
+        if driver.startswith("runtimes/")
+    ]
+    return dict(runtimes[:-1])
+
+
 def read_settings(agent_dir: Path) -> PluginsConfig | None:
     """Return the settings with which the drivers were built; None if the agent has not recorded them."""
     try:

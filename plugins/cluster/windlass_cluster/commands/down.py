@@ -16,7 +16,7 @@ from windlass.cli.terminal import is_terminal
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.growth.lock import unchanged
+from windlass_cluster.growth.lock import unchanged, wait_for_restarts
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.docker_volumes import purge_docker_volumes
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
@@ -90,6 +90,8 @@ def down(  # noqa: PLR0913 - one per option
         _announce_loss(data_dir, yes=yes)
     elif cluster is not None and not (keep_pods or yes):
         _confirm_in_project_directory()
+    if cluster is not None:
+        wait_for_restarts(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     if keep_pods:

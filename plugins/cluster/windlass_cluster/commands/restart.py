@@ -21,7 +21,8 @@ from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
-from windlass_cluster.growth.lock import unchanged
+from windlass_cluster.growth.lock import restarting, unchanged
+from windlass_cluster.lifecycle.members import members
 from windlass_cluster.lifecycle.rolling_restart import RestartError, restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.planning.drivers import Drivers
@@ -105,6 +106,7 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         if names:
             advice += f"; {_application_advice(names[0])}"
         raise ConfigError(f"no cluster is running in {data_dir.root}; {advice}")
+    click.get_current_context().with_resource(restarting(data_dir))
     own = process_names(known, data_dir)
     unknown = sorted(set(names) - set(own))
     if unknown:
@@ -142,5 +144,7 @@ def plan_again(known: Cluster, data_dir: DataDir, processes: ProcessTable, optio
     inherit_settings(processes)
     with up.make_context("up", arguments({"data_dir": data_dir.root, **options})) as context:
         drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
+        for member in members(known, data_dir):
+            drivers.require_extra_runtimes(member.name)
         inherit_settings(processes, drivers.of_runtime(known).endpoint_variable)
         return plan_cluster(context, known, processes, drivers), drivers

@@ -7,7 +7,8 @@ The lock is a `flock` on the data directory, which the kernel releases however t
 import fcntl
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
@@ -18,7 +19,7 @@ from windlass_cluster.cluster import Cluster
 @contextmanager
 def changing(cluster: Cluster, data_dir: DataDir) -> Iterator[None]:
     """Exclude other commands, after waiting for those that run. Raises ConfigError if they have changed `cluster`."""
-    with _opened(data_dir) as directory:
+    with _opened(data_dir.root) as directory:
         if not _try_lock(directory, fcntl.LOCK_EX):
             progress(f"Waiting for another windlass command that uses {data_dir.root}")
             fcntl.flock(directory, fcntl.LOCK_EX)
@@ -33,7 +34,7 @@ def unchanged(data_dir: DataDir) -> Iterator[None]:
     if not data_dir.cluster_file.exists():
         yield
         return
-    with _opened(data_dir) as directory:
+    with _opened(data_dir.root) as directory:
         if not _try_lock(directory, fcntl.LOCK_SH):
             raise ConfigError(
                 f"`windlass convert`, `demote` or `encrypt-secrets` is changing {data_dir.root}; "
@@ -43,8 +44,27 @@ def unchanged(data_dir: DataDir) -> Iterator[None]:
 
 
 @contextmanager
-def _opened(data_dir: DataDir) -> Iterator[int]:
-    descriptor = os.open(data_dir.root, os.O_RDONLY)
+def restarting(data_dir: DataDir) -> Iterator[None]:
+    """Make `wait_for_restarts` wait."""
+    with _opened(data_dir.run) as directory:
+        fcntl.flock(directory, fcntl.LOCK_SH)
+        try:
+            yield
+        finally:
+            fcntl.flock(directory, fcntl.LOCK_UN)  # a forked child would keep the lock
+
+
+def wait_for_restarts(data_dir: DataDir) -> None:
+    """Wait until no `windlass restart` runs, which would start the processes that the caller is about to stop."""
+    with suppress(FileNotFoundError), _opened(data_dir.run) as directory:
+        if not _try_lock(directory, fcntl.LOCK_EX):
+            progress("Waiting for `windlass restart` to finish")
+            fcntl.flock(directory, fcntl.LOCK_EX)
+
+
+@contextmanager
+def _opened(directory: Path) -> Iterator[int]:
+    descriptor = os.open(directory, os.O_RDONLY)
     try:
         yield descriptor
     finally:

@@ -16,6 +16,7 @@ from windlass.logs import silenced
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass.plugin.isolation.startup import call_with_deadline
+from windlass.plugin.loading.in_use import read_extra_runtimes
 from windlass.plugin.loading.manager import PluginManager
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.simulated import runtime_dir
@@ -39,6 +40,7 @@ class Drivers:
         with silenced():
             registered = plugins.drivers(hookspecs.register_prerequisites)
             runtimes = plugins.drivers(hookspecs.register_runtimes)
+        self._installed_runtimes = set(runtimes)
         owners = {f"runtimes/{name}": owned.owner for name, owned in runtimes.items()}
         # A runtime that is disabled, or replaced under the same name, takes its prerequisites with it.
         self._registered = {
@@ -107,6 +109,15 @@ class Drivers:
         problem = report_findings(self.check(name, cluster))
         if problem:
             raise ConfigError(problem)
+
+    def require_extra_runtimes(self, node: str) -> None:
+        """Raise ConfigError if a node's agent would not start, because it lacks a runtime that may have pods."""
+        for runtime, plugin in read_extra_runtimes(self._data_dir.agent(node)).items():
+            if runtime not in self._installed_runtimes:
+                raise ConfigError(
+                    f"node {node} needs the extra runtime {runtime} until `windlass down`, because it may still have "
+                    f"pods; reinstall or enable the plugin {plugin}"
+                )
 
     def choose_runtime(self, requested: str, *, has_pod_network: bool = True) -> str:
         """Resolve `auto` to the runtime with the highest priority on this machine. Raises ConfigError."""

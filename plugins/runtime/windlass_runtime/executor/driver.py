@@ -132,7 +132,7 @@ class ExecutorDriver(ProcessDriver):
         if process.uid != 0 and Restriction.USER not in self._executor.enforces:
             raise RuntimeDriverError(
                 f"the runtime {self._executor.name} cannot change the user, and would run this process as root "
-                f"instead of user {process.uid}; use another runtime, or set runAsUser: 0"
+                f"instead of user {process.uid}; use another runtime"
             )
 
     def _failure(self, error: Exception, reason: str) -> RuntimeDriverError:

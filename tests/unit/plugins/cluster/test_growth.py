@@ -1,5 +1,7 @@
 """Conversion and demotion without a cluster. A second SQLite file takes the place of the ZooKeeper tree."""
 
+import os
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
@@ -9,7 +11,9 @@ import pytest
 
 from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
+from windlass.config import PluginsConfig
 from windlass.errors import ConfigError, WindlassError
+from windlass.plugin.loading.in_use import write_in_use
 from windlass.store.backup import transfer
 from windlass.store.identity import IDENTITY
 from windlass.store.marker import StoreMarker
@@ -187,6 +191,31 @@ def test_up_names_convert_unless_the_objects_were_restored(data_dir, source, cap
 def test_no_command_starts_or_stops_processes_during_a_change(data_dir, command):
     with lock.changing(CLUSTER, data_dir):
         assert "try again when it has finished" in windlass(data_dir, command)
+
+
+def test_down_waits_for_a_restart(data_dir, monkeypatch):
+    steps = []
+    data_dir.run.mkdir(exist_ok=True)
+
+    def finish_restart(_message):
+        steps.append("restart")
+        restart.close()
+
+    monkeypatch.setattr(lock, "progress", finish_restart)
+    monkeypatch.setattr("windlass_cluster.commands.down._stop_all", lambda *_, **_options: steps.append("stop"))
+    with ExitStack() as restart:
+        restart.enter_context(lock.restarting(data_dir))
+        windlass(data_dir, "down")
+    assert steps == ["restart", "stop"]
+
+
+def test_no_agent_is_restarted_without_its_extra_runtime(data_dir, monkeypatch):
+    data_dir.run.mkdir(exist_ok=True)
+    data_dir.agent("n1").mkdir(parents=True)
+    in_use = {"runtimes/process": "windlass-runtime-process", "runtimes/toy": "toys", "runtimes/docker": "docker"}
+    write_in_use(data_dir.agent("n1"), in_use, PluginsConfig())
+    monkeypatch.setattr(ProcessTable, "supervisor_pid", lambda _self: os.getpid())
+    assert "node n1 needs the extra runtime toy" in windlass(data_dir, "restart")
 
 
 def test_the_foreground_process_of_a_systemd_unit_does_not_block_a_change(data_dir, monkeypatch):

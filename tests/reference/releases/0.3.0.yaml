@@ -153,3 +153,9 @@ differences:
     tests:
       unit/cluster/test_commands.py::test_an_agent_that_hangs_in_cleanup_is_reported:
         "not enough values to unpack"
+  - class: the test uses a private name
+    reason: >-
+      Its server responds by the order of Follower's requests. The current run is now opened first, so that a restart loses no line.
+    tests:
+      unit/apps/commands/test_logs.py::test_new_pod_is_read_whole_including_a_run_that_was_not_seen:
+        "second run"

@@ -45,8 +45,9 @@ def unchanged(data_dir: DataDir) -> Iterator[None]:
 
 @contextmanager
 def restarting(data_dir: DataDir) -> Iterator[None]:
-    """Make `wait_for_restarts` wait."""
-    with _opened(data_dir.run) as directory:
+    """Make `wait_for_restarts` wait. The lock is on `logs`, because the supervisor holds one on `run`."""
+    data_dir.logs.mkdir(mode=0o700, exist_ok=True)
+    with _opened(data_dir.logs) as directory:
         fcntl.flock(directory, fcntl.LOCK_SH)
         try:
             yield
@@ -56,7 +57,7 @@ def restarting(data_dir: DataDir) -> Iterator[None]:
 
 def wait_for_restarts(data_dir: DataDir) -> None:
     """Wait until no `windlass restart` runs, which would start the processes that the caller is about to stop."""
-    with suppress(FileNotFoundError), _opened(data_dir.run) as directory:
+    with suppress(FileNotFoundError), _opened(data_dir.logs) as directory:
         if not _try_lock(directory, fcntl.LOCK_EX):
             progress("Waiting for `windlass restart` to finish")
             fcntl.flock(directory, fcntl.LOCK_EX)

@@ -195,7 +195,6 @@ def test_no_command_starts_or_stops_processes_during_a_change(data_dir, command)
 
 def test_down_waits_for_a_restart(data_dir, monkeypatch):
     steps = []
-    data_dir.run.mkdir(exist_ok=True)
 
     def finish_restart(_message):
         steps.append("restart")
@@ -210,7 +209,6 @@ def test_down_waits_for_a_restart(data_dir, monkeypatch):
 
 
 def test_no_agent_is_restarted_without_its_extra_runtime(data_dir, monkeypatch):
-    data_dir.run.mkdir(exist_ok=True)
     data_dir.agent("n1").mkdir(parents=True)
     in_use = {"runtimes/process": "windlass-runtime-process", "runtimes/toy": "toys", "runtimes/docker": "docker"}
     write_in_use(data_dir.agent("n1"), in_use, PluginsConfig())

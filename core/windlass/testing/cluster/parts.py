@@ -26,6 +26,7 @@ from windlass.clock import Clock, SystemClock
 from windlass.config import PluginsConfig
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.manager.main import ManagerOptions, build_manager
+from windlass.manager.schedulers import build_schedulers
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
@@ -98,7 +99,7 @@ def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoi
 
 
 def import_parts() -> None:
-    """Import what a cluster would import at start-up: the built-in plugins, their registrations and the agent."""
+    """Import what a cluster would import at start-up: the built-in plugins, the scheduler and the agent."""
     plugins = PluginManager(probes_imports=False)
     plugins.load(chosen_plugins(()))
     plugins.inventory()
@@ -107,6 +108,7 @@ def import_parts() -> None:
         for hook in (hookspecs.register_device_drivers, hookspecs.register_image_providers):
             plugins.build_all(hook, {"state_dir": f"{directory}/node/drivers/any", "node_name": "node"})
     plugins.driver(hookspecs.register_runtimes, "hollow", {})
+    build_schedulers(plugins)
     _agent_builder()
 
 

@@ -1,6 +1,7 @@
 """`windlass plugins`: list, check, trace, create, install and uninstall plugins."""
 
 import json
+import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
@@ -261,7 +262,10 @@ def new(kind: str, directory: Path, name: str) -> None:
         click.echo(path)
     if is_core_alone() and kind != "store":
         click.echo(f"warning: {needs_full_install(f'a project of type {kind}')}", err=True)
-    click.echo(f"\ncd {directory / name} && windlass plugins install --editable '.[test]' && pytest")
+    project = shlex.quote(str(directory / name))
+    # Most installations put only `windlass` on the PATH, so a plain `pytest` is missing or cannot import Windlass.
+    python = shlex.quote(sys.executable)
+    click.echo(f"\ncd {project} && windlass plugins install --editable '.[test]' && {python} -m pytest")
 
 
 @plugins.command("install", cls=cluster_plugins.Command, context_settings={"ignore_unknown_options": True})

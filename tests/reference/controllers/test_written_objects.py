@@ -76,8 +76,6 @@ def test_scenario(results, name):
     differences = {}
     for step, snapshots in enumerate(results[: len(SCENARIOS[name])], 1):
         expected, actual = (one[name] for one in snapshots)
-        if expected.get("Job/web spec.suspend"):  # unlike 1.36, the reference keeps a suspended Job's start time
-            expected.pop("Job/web status.startTime", None)
         common = {key.split()[0] for key in expected} & {key.split()[0] for key in actual}
         for key in sorted(expected | actual):
             if key.split()[0] not in common and not key.endswith(" kind"):

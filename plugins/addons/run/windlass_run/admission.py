@@ -5,7 +5,7 @@ from collections import defaultdict
 from windlass import AdmissionRequest, ForbiddenError, Obj, ObjectReader, ObjView
 from windlass.aio import on_loop
 from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_condition_true, labels_of
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
 from windlass_run import fallback, names, placement
 from windlass_run.names import DIRECTORY, INDEX, LABEL, VOLUME, WAITS
 from windlass_run.retention import is_unfetched
@@ -99,16 +99,10 @@ class RunOutput:
     def validate(self, request: AdmissionRequest) -> None:
         """Warn the user who deletes a run that has not been fetched."""
         job = request.old
-        if request.obj is None and job and is_unfetched(job) and _may_have_started(job):
+        if request.obj is None and job and is_unfetched(job) and (job.get("status") or {}).get("startTime"):
             request.warnings.append(
                 f"the files of the run {job['metadata']['name']} were not fetched, and are deleted with it"
             )
-
-
-def _may_have_started(job: ObjView) -> bool:
-    """Return whether a Job has a start time, or may have lost it by being suspended."""
-    status = job.get("status") or {}
-    return bool(status.get("startTime")) or is_condition_true(status.get("conditions"), "Suspended")
 
 
 def _belongs_to(claim: ObjView, job: ObjView) -> bool:

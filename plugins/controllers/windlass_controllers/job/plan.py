@@ -81,8 +81,6 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Ag
         plan.delete = list(counted.active)
         _finish(plan, conditions, outcome, counted, now)
     elif spec.get("suspend"):
-        if not is_condition_true(conditions, "Suspended"):
-            started = None
         conditions = _suspend(plan, conditions, counted, now)
     else:
         _manage(plan, spec, counted, now, age)

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.queues import Lab, queue
 from windlass import ForbiddenError
-from windlass.apis.resources import JOBS, PODS
+from windlass.apis.resources import PODS
 from windlass_images.public import Program
 from windlass_run import capacity, fallback, manifests, names, placement, readers, retention, states
 from windlass_run.admission import RunOutput
@@ -176,13 +176,9 @@ def test_a_run_reserves_space_only_if_it_asks_for_some(lab, tmp_path, given, siz
     assert lab.cluster.run(lambda client: preparation.claim_size(client, lab.namespace)) == size
 
 
-@pytest.mark.parametrize("is_suspended", [False, True])
-def test_deleting_an_unfetched_run_warns(lab, is_suspended):
+def test_deleting_an_unfetched_run_warns(lab):
     start(lab)
     lab.wait("r", lambda it: it["status"].get("ready"))
-    if is_suspended:
-        lab.cluster.run(lambda client: client.patch(JOBS, "r", {"spec": {"suspend": True}}, lab.namespace))
-        lab.wait("r", lambda it: "startTime" not in it["status"])
     path = f"/apis/batch/v1/namespaces/{lab.namespace}/jobs/r"
     response = lab.cluster.run(lambda client: client.raw("DELETE", path, body={"propagationPolicy": "Background"}))
     assert "the files of the run r were not fetched" in response.headers["warning"]

@@ -128,7 +128,7 @@ def test_suspend_stops_the_job_and_resume_restarts_it():
     started = {"startTime": "2025-01-01T00:00:00Z"}
     plan = plan_job(job(suspend=True, activeDeadlineSeconds=60, status=started), [pod("a")], NOW)
     assert conditions(plan) == {"Suspended": "JobSuspended"}
-    assert "startTime" not in plan.status
+    assert plan.status["startTime"] == started["startTime"]
     assert [p["metadata"]["name"] for p in plan.withdraw] == ["a"]
     again = plan_job(job(activeDeadlineSeconds=60, status=plan.status), [], NOW)
     assert again.status["startTime"] == rfc3339(NOW)

@@ -383,7 +383,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
 
 
 def with_handler_rules(options: PodOptions, config: AgentConfig, plugins: PluginManager) -> PodOptions:
-    """Add the handlers that the default runtime must not run, and record that the node has extra runtimes."""
+    """Reject unknown handlers on a node that has or had extra runtimes, and record that it has some."""
     # The file outlives a cleanup, because the pods that selected a removed runtime return at the next start.
     marker = config.data_dir / HAD_EXTRA_RUNTIMES
     has_extras = bool(_extra_runtimes(config, plugins))
@@ -392,9 +392,7 @@ def with_handler_rules(options: PodOptions, config: AgentConfig, plugins: Plugin
             marker.touch()
         except OSError as error:  # a full disk must not keep the agent from starting
             log.warning("extra_runtimes_not_noted", error=str(error))
-    runtimes = plugins.drivers(hookspecs.register_runtimes)
-    third_party = tuple(name for name, owned in runtimes.items() if plugins.records[owned.owner].is_third_party)
-    return replace(options, runtime_plugins=third_party, strict_handlers=has_extras or marker.exists())
+    return replace(options, strict_handlers=has_extras or marker.exists())
 
 
 def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> HostAgent:

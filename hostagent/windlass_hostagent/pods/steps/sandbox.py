@@ -86,11 +86,11 @@ async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
 def _check_handler(context: AgentContext, handler: str) -> None:
     """Raise UnsupportedError if a pod would run in another runtime than the one that it selects.
 
-    Earlier releases ran any handler, so a node without runtime plugins or extra runtimes only records `NotEnforced`.
+    Earlier releases ran any handler, so a node that has never had extra runtimes only records `NotEnforced`.
     """
     if handler == context.runtime_name or not context.features.ignores(handler):
         return
-    if context.options.strict_handlers or handler in context.options.runtime_plugins:
+    if context.options.strict_handlers:
         served = ", ".join([context.runtime_name, *extra_runtimes(context.runtime)])
         raise UnsupportedError(
             f"node {context.node_name} does not serve the handler {handler}, only {served}; "

@@ -98,8 +98,7 @@ async def test_a_pod_and_its_image_are_in_the_runtime_of_its_class(boxes, tmp_pa
 @pytest.mark.parametrize(
     ("handler", "options", "phase", "warning"),
     [
-        ("runc", {"runtime_plugins": ["oci"]}, "Running", "does not enforce: runtimeClassName"),
-        ("oci", {"runtime_plugins": ["oci"]}, "Pending", "does not serve the handler oci, only process;"),
+        ("oci", {}, "Running", "does not enforce: runtimeClassName"),
         ("ocii", {"strict_handlers": True}, "Pending", "does not serve the handler ocii, only process;"),
         ("process", {"strict_handlers": True}, "Running", ""),
     ],
@@ -213,7 +212,6 @@ def test_a_node_remembers_that_it_had_extra_runtimes(tmp_path):
         file.write_text(f"[plugins.config.windlass-hostagent]\nextra_runtimes = {names}\n")
         options = main.with_handler_rules(main.pod_options(config), config, main.load_plugins(config))
         assert options.strict_handlers is is_strict
-        assert "docker" not in options.runtime_plugins
 
 
 @pytest.mark.long

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from windlass.plugin.interfaces.authn import Attributes
 
 ALL = "*"
+CONSTRAINED_IMPERSONATION = "impersonate:"
 MAX_COMBINATIONS = 10_000
 """Limits the work of one comparison. Even a short rule can name thousands of combinations."""
 Rule = Mapping[str, Any]
@@ -51,7 +52,17 @@ class RuleSet:
             found = self.verbs(request.group, resource, name)
         else:
             found = self.path_verbs(request.path)
-        return any(request.verb in verbs or ALL in verbs for verbs in found)
+        return any(request.verb in verbs or (ALL in verbs and self.wildcard_includes(request.verb)) for verbs in found)
+
+    def wildcard_includes(self, verb: str) -> bool:
+        """Return whether the verb `*` stands for a verb in these rules.
+
+        Unlike in Kubernetes, `impersonate:MODE` must be named, unless the rules allow everything. Otherwise, a role
+        that was written for an earlier release would let its holders act as other users after an upgrade.
+        """
+        if not verb.startswith(CONSTRAINED_IMPERSONATION):
+            return True
+        return any(ALL in verbs for verbs in self.verbs(ALL, ALL, None))
 
     def verbs(self, group: str, resource: str, name: str | None) -> Iterator[frozenset[str]]:
         """Yield the verbs that are allowed on a named object of a resource such as `pods/log`.
@@ -87,22 +98,24 @@ def missing(held: RuleSet, wanted: Iterable[Rule]) -> Iterator[Rule]:
         for group in groups:
             for resource in resources:
                 for name in names:
-                    verbs = _missing_verbs(rule["verbs"], held.verbs(group, resource, name))
+                    verbs = _missing_verbs(held, rule["verbs"], held.verbs(group, resource, name))
                     if verbs:
                         named = {} if name is None else {"resourceNames": [name]}
                         yield {"apiGroups": [group], "resources": [resource], **named, "verbs": verbs}
         for path in paths:
-            for verb in _missing_verbs(rule["verbs"], held.path_verbs(path)):
+            for verb in _missing_verbs(held, rule["verbs"], held.path_verbs(path)):
                 yield {"nonResourceURLs": [path], "verbs": [verb]}
 
 
-def _missing_verbs(wanted: Sequence[str], held: Iterable[frozenset[str]]) -> list[str]:
+def _missing_verbs(rules: RuleSet, wanted: Sequence[str], held: Iterable[frozenset[str]]) -> list[str]:
     """Return the wanted verbs that none of the held sets allows."""
     left = dict.fromkeys(wanted)
     for verbs in held:
         if ALL in verbs:
-            return []
+            left = {verb: None for verb in left if not rules.wildcard_includes(verb)}
         left = {verb: None for verb in left if verb not in verbs}
+        if not left:
+            break
     return list(left)
 
 

@@ -9,7 +9,8 @@ from windlass.api.filters.constrained_impersonation import NODE_OF_TOKEN, modes
 from windlass.api.http.context import PARENT, ApiContext
 from windlass.auth.chain import AuthorizerChain
 from windlass.errors import ForbiddenError
-from windlass.plugin.interfaces.authn import Decision, UserInfo
+from windlass.plugin.interfaces.authn import Attributes, Decision, UserInfo
+from windlass_auth.rbac.rules import RuleSet, missing
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 WHO = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
@@ -78,6 +79,24 @@ async def test_the_identity_and_the_request_must_both_be_granted(api, mode, reso
     assert (await call("POST", WHO, user=user, group="team"))["code"] == 403
     assert f'"deputy" cannot impersonate-on:{mode}:get' in (await call("GET", "/api", user=user))["message"]
     assert f'"{user}" cannot list' in (await call("GET", "/api/v1/secrets", user=user))["message"]
+
+
+@pytest.mark.parametrize(
+    ("group", "resource", "verbs", "is_allowed"),
+    [
+        ("authentication.k8s.io", "*", ["*"], False),
+        ("*", "nodes", ["*"], False),
+        ("*", "nodes", ["*", "impersonate:arbitrary-node"], True),
+        ("*", "*", ["*"], True),
+    ],
+)
+def test_a_wildcard_gives_no_identity_unless_it_gives_everything(group, resource, verbs, is_allowed):
+    held = RuleSet([{"apiGroups": [group], "resources": [resource], "verbs": verbs}])
+    request = Attributes(UserInfo("ann"), "impersonate:arbitrary-node", "authentication.k8s.io", "v1", "nodes")
+    assert held.allows(request, "one") is is_allowed
+    assert held.allows(request._replace(verb="impersonate-on:arbitrary-node:get"), "one")
+    wanted = {"apiGroups": [request.group], "resources": ["nodes"], "verbs": [request.verb]}
+    assert list(missing(held, [wanted])) == ([] if is_allowed else [wanted])
 
 
 class Deputies:

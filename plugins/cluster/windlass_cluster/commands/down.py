@@ -108,14 +108,18 @@ def down(  # noqa: PLR0913 - one per option
         click.echo("Windlass is down")
 
 
+def _has_user() -> bool:
+    """Return whether to ask. A script that captures the errors must not wait, even if a terminal has started it."""
+    return is_interactive() and is_terminal(sys.stderr)
+
+
 def _confirm_in_project_directory() -> None:
     """Warn a user who may mean to stop only the project in the working directory. Raises Abort if they decline."""
     advice = directory_hint("down")
     if not advice:
         return
     warn(f"this stops every project on the machine; {advice}")
-    # No data is lost, so a script that captures the output is not held up.
-    if is_interactive() and is_terminal(sys.stderr):
+    if _has_user():
         click.echo("--yes skips this question.", err=True)
         confirm("Stop the cluster?")
 
@@ -125,10 +129,9 @@ def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
     volumes = describe_volumes(data_dir)
     if not volumes:
         return
-    warning = "\n  ".join(["--purge deletes the data of:", *volumes])
-    warn(warning)
-    if not yes and is_interactive():
-        confirm("Delete it?", details=warning)
+    warn("\n  ".join(["--purge deletes the data of:", *volumes]))
+    if not yes and _has_user():
+        confirm("Delete it?")
 
 
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:

@@ -85,18 +85,18 @@ def test_purge_keeps_the_data_unless_the_user_agrees(data_dir, with_volumes, rep
     assert (data_dir.agent("n1") / "volumes/local/pvc-1").exists()
 
 
-@pytest.mark.parametrize("redirect", [(), ("stdout",), ("stderr",), ("stdout", "stderr")])
-def test_purge_asks_on_the_terminal_wherever_its_output_goes(data_dir, with_volumes, redirect):
+@pytest.mark.parametrize("redirect", [(), ("stdout",)])
+def test_purge_asks_on_the_terminal_wherever_its_standard_output_goes(data_dir, with_volumes, redirect):
     session = on_terminal(f"down --purge --data-dir {data_dir.root}", (PURGE_QUESTION, "y\n"), redirect=redirect)
     assert session.screen.count(with_volumes[0]) == 1
     assert PURGE_QUESTION not in session.redirected
     assert (session.exit_code, data_dir.root.exists()) == (0, False)
 
 
-@pytest.mark.parametrize(("option", "redirect"), [("--yes", ()), ("", ("stdin",))])
+@pytest.mark.parametrize(("option", "redirect"), [("--yes", ()), ("", ("stdin",)), ("", ("stdout", "stderr"))])
 def test_purge_does_not_ask_a_script(data_dir, with_volumes, option, redirect):
     session = on_terminal(f"down --purge {option} --data-dir {data_dir.root}", redirect=redirect)
-    assert with_volumes[0] in session.screen
+    assert with_volumes[0] in session.screen + session.redirected
     assert (session.exit_code, data_dir.root.exists()) == (0, False)
 
 

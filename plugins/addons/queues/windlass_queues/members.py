@@ -11,8 +11,7 @@ from windlass import ObjView
 from windlass.objects import annotations_of, labels_of
 
 MEMBER = "windlass.dev/member"
-"""A Namespace's label, "true" or "false". Without it, those that `windlass users add` created are members'."""
-CREATED_FOR = "windlass.dev/created-for-user"
+"""A Namespace's label, "true" or "false". `windlass users add` sets it. Version 0.4.0 did not."""
 PRIORITIES = "windlass.dev/priority-classes"
 """A Namespace's annotation: the PriorityClasses that it is granted, separated by spaces."""
 IMPLICIT_QUEUE = "<none>"
@@ -24,9 +23,7 @@ MAX_GRACE_SECONDS = 120
 def is_member(namespace: ObjView | None) -> bool:
     """Return whether a Namespace is a member's."""
     labels = labels_of(namespace) if namespace else {}
-    if MEMBER in labels:
-        return labels[MEMBER] != "false"
-    return CREATED_FOR in labels
+    return labels.get(MEMBER, "false") != "false"
 
 
 def has_guarantees(queues: Iterable[ObjView]) -> bool:

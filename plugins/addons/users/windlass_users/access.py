@@ -87,7 +87,7 @@ def _check_existing_namespace(namespace: Obj, user: User, options: Obj, *, is_ne
         raise WindlassError(f"{subject} exists, so --pod-security does not apply; set its label {ENFORCE}")
     if labels.get(ENFORCE) not in ("restricted", "baseline"):
         click.echo(f"warning: no Pod Security label keeps the pods of {subject} from root on the nodes", err=True)
-    if CREATED_FOR not in labels and MEMBER not in labels:
+    if MEMBER not in labels:
         risk = f"the pods of {subject} can use any priority, and what Queues guarantee to others"
         click.echo(f"warning: {risk}; to prevent that, give it the label {MEMBER}=true", err=True)
 
@@ -99,7 +99,7 @@ async def grant(client: Client, user: User, level: str | None, undo: AsyncExitSt
         await _set_grant(client, queue, user.namespace, is_granted=True)
         undo.push_async_callback(release_queues, client, user.namespace, user.queue)
     if not await find(client, api.NAMESPACES, user.namespace):
-        labels = {CREATED_FOR: user.name, ENFORCE: level or LEVELS[0]}
+        labels = {CREATED_FOR: user.name, MEMBER: "true", ENFORCE: level or LEVELS[0]}
         namespace = {"metadata": {"name": user.namespace, "labels": labels, "annotations": {PRIORITIES: ""}}}
         await client.create(api.NAMESPACES, namespace)
         undo.push_async_callback(client.delete, api.NAMESPACES, user.namespace)

@@ -121,7 +121,7 @@ def cluster(members, caplog, tmp_path, monkeypatch):
         cluster.run(lambda client: client.delete_collection(PODS, member.namespace))  # noqa: B023
         for pod in member.pods():
             member.wait_pod(pod["metadata"]["name"], lambda found: not found)
-        reset = {"labels": {MEMBER: None}, "annotations": {PRIORITIES: ""}}
+        reset = {"labels": {MEMBER: "true"}, "annotations": {PRIORITIES: ""}}
         cluster.patch("namespaces", member.namespace, {"metadata": reset})
     for obj in cluster.list(QUEUES):
         cluster.delete(QUEUES, obj["metadata"]["name"])
@@ -177,8 +177,9 @@ def test_a_pod_that_is_older_than_the_guarantee_gives_way_and_a_harmless_one_sta
     assert bob.on_nodes() == ["board"]
 
 
-def test_a_namespace_is_a_members_by_its_label(cluster, ann, bob):
-    cluster.patch("namespaces", bob.namespace, {"metadata": {"labels": {MEMBER: "false"}}})
+@pytest.mark.parametrize("label", ["false", None], ids=["exempt", "from-0.4.0"])
+def test_a_namespace_is_a_members_by_its_label(cluster, ann, bob, label):
+    cluster.patch("namespaces", bob.namespace, {"metadata": {"labels": {MEMBER: label}}})
     bob.start(work(nodeName="node1", priorityClassName="top"))
     ann.create(training())
     ann.waits("train", "Unschedulable")

@@ -110,6 +110,7 @@ def test_a_user_is_added_listed_and_removed(cluster, run, name):
         with pytest.raises(ForbiddenError):
             call(name, lambda client: client.list(resource, namespace))  # noqa: B023
     assert cluster.get("namespaces", name)["metadata"]["labels"][access.ENFORCE] == "restricted"
+    assert cluster.get("namespaces", name)["metadata"]["labels"][access.MEMBER] == "true"
     assert re.search(rf"^{name} +{name} +edit +<none> +\d+-\S+Z$", run("list"), re.MULTILINE)
 
     assert f"namespace {name} stays" in run(f"remove {name}")

@@ -55,6 +55,19 @@ def test_a_removed_service_disappears_and_its_volume_stays(cluster):  # noqa: F8
     assert deleted[-2:] == ["persistentvolumeclaim/data deleted", "namespace/shop deleted"]
 
 
+@pytest.mark.parametrize(("level", "expected"), [("baseline", {}), ("privileged", {"type": "spc_t"})])
+def test_a_forbidden_selinux_label_does_not_stop_a_service(cluster, level, expected):  # noqa: F811
+    metadata = {"name": level, "labels": {"pod-security.kubernetes.io/enforce": level}}
+    cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    web = {"image": "app", "restart": "always", "security_opt": ["label=disable", "label=level:s0:c1"]}
+    write("labelled/compose.yaml", yaml.safe_dump({"services": {"web": web}}))
+    result = invoke("apply", "-n", level, "-f", "labelled", "--wait")
+    assert result.exit_code == 0, result.output
+    assert ("label=disable has no effect" in result.output) == (not expected)
+    [pod] = cluster.list("pods", level)
+    assert pod["spec"]["containers"][0]["securityContext"]["seLinuxOptions"] == {"level": "s0:c1", **expected}
+
+
 def database(service, image="db"):
     return f"services:\n  {service}: {{image: {image}, volumes: ['data:/data']}}\nvolumes: {{data: {{}}}}\n"
 

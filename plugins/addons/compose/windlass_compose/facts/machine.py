@@ -23,7 +23,7 @@ async def find_node(client: Client, namespace: str, used: Collection[str] = ()) 
     Several agents can share a machine. One of the `used` nodes is then preferred, and next the one with our address.
     """
     nodes = [node for node in await local_nodes(client) if _name(node) in used or not _is_reserved(node)]
-    if not nodes or not await _allows_host_paths(client, namespace):
+    if not nodes or not await is_privileged(client, namespace):
         return ""
     return _name(min(nodes, key=lambda node: (_name(node) not in used, not _has_local_address(node), _name(node))))
 
@@ -86,8 +86,11 @@ def _is_own_address(address: str) -> bool:
     return False
 
 
-async def _allows_host_paths(client: Client, namespace: str) -> bool:
-    """Try a pod in a dry run, since Pod Security's defaults and exemptions cannot be read."""
+async def is_privileged(client: Client, namespace: str) -> bool:
+    """Return whether Pod Security allows more than `baseline`, such as host paths.
+
+    This tries a pod in a dry run, since the defaults and exemptions cannot be read.
+    """
     spec = {
         "containers": [{"name": "probe", "image": "probe"}],
         "volumes": [{"name": "probe", "hostPath": {"path": "/"}}],

@@ -3,12 +3,13 @@
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.facts.docker import gather_docker_facts
-from windlass_compose.facts.machine import find_node
+from windlass_compose.facts.machine import find_node, is_privileged
 from windlass_compose.facts.volumes import with_cluster_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import services_of
 from windlass_compose.translation.inputs import Facts
 from windlass_compose.translation.names import object_name
+from windlass_compose.translation.selinux import has_label_options
 
 BOOLEANS = {"": None, "true": True, "false": False}
 
@@ -42,11 +43,13 @@ async def gather_facts(project: Project, request: FormatRequest, namespace: str)
     kept = set(map(object_name, (*project.model["services"], *project.disabled_services)))
     orphans = {service for workload in deployed.workloads for service in services_of(workload)} - kept
     docker = await gather_docker_facts(request.client, project, node)
+    limits_labels = has_label_options(project.model) and not await is_privileged(request.client, namespace)
     return Facts(
         deployed,
         is_preliminary=True,
         pruned=orphans if request.apply_set and request.apply_set.prune else (),
         node=node,
+        limits_labels=limits_labels,
         rerun=rerun,
         retries=retry != "false",
         retranslated=retranslated,

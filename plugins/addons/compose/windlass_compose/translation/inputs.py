@@ -214,6 +214,8 @@ class Facts:
     """New read-only paths of the project get spare copies."""
     is_blind: bool = False
     """The manifests will be applied, but what is deployed cannot be read, as in the API server."""
+    limits_labels: bool = False
+    """The project sets SELinux labels, and the namespace's Pod Security allows only those of `baseline`."""
 
     def is_on(self, storage: Storage) -> bool:
         """Return whether this machine is the node of a real path."""

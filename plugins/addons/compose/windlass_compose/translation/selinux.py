@@ -9,6 +9,17 @@ MODES = {"z": "shared", "Z": "private"}
 NOT_YET = "has no effect yet, so that the upgrade replaces no container; apply with the option `retranslate=SERVICE`"
 UNCONFINED_TYPE = "spc_t"
 """The type of a container without a label. Kubernetes has no other way to disable labelling."""
+BASELINE_TYPES = ("container_t", "container_init_t", "container_kvm_t", "container_engine_t")
+
+
+def has_label_options(model: Obj) -> bool:
+    """Return whether any service of a project has `security_opt: label`."""
+    services = model["services"].values()
+    return any(option.startswith("label") for service in services for option in service.get("security_opt") or ())
+
+
+def _exceeds_baseline(key: str, value: str) -> bool:
+    return key in ("disable", "user", "role") or (key == "type" and value not in BASELINE_TYPES)
 
 
 def add_label_option(draft: Draft, context: Obj, option: str) -> None:
@@ -16,6 +27,9 @@ def add_label_option(draft: Draft, context: Obj, option: str) -> None:
     key, _, value = option.partition(":")
     if draft.edition < Edition.V0_5:
         draft.warn("security_opt", f"label={option} {NOT_YET}")
+    elif draft.project.facts.limits_labels and _exceeds_baseline(key, value):
+        # Earlier releases ran such a service without the option, and its pods would now be rejected.
+        draft.warn("security_opt", f"label={option} has no effect, because the namespace's Pod Security forbids it")
     elif option == "disable":
         context.setdefault("seLinuxOptions", {})["type"] = UNCONFINED_TYPE
     elif key in ("user", "role", "type", "level") and value:

@@ -21,6 +21,7 @@ from windlass.apiserver.storage import follow_identity, open_store, scheduled_ba
 from windlass.clock import Clock
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
+from windlass.plugin.loading.safeguards import check_safeguards
 from windlass.registry.backend import CacheReader
 from windlass.registry.plugin_kinds import served_kinds
 from windlass.registry.replaced_kinds import inherit_conventions
@@ -41,6 +42,7 @@ def compose(
     `on_startup` is called when the server is about to take requests, and `on_unusable` when the store cannot be opened
     until an administrator acts. Raises ConfigError or PluginError.
     """
+    check_safeguards(plugins.records)
     scheme = _scheme(plugins)
     store = _store(options, plugins)
     cache = WatchCache(store, scheme, clock)
@@ -77,6 +79,7 @@ def compose(
         controllers.append(partial(follow_identity, store, cache, pki, clock, on_unusable))
     opening = Opening(partial(open_store, store, options), status, on_unusable)
     server.app.add_middleware(Lifespan(server, opening, controllers, on_startup))
+    check_safeguards(plugins.records)  # most plugins import their code only when a hook is called
     return server.app
 
 

@@ -17,6 +17,7 @@ from windlass.cli.local.processes.location import check_not_live_copy, check_not
 from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.errors import ConfigError
+from windlass.plugin.loading.safeguards import check_safeguards
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import plan_cluster, start, up
@@ -143,7 +144,10 @@ def plan_again(known: Cluster, data_dir: DataDir, processes: ProcessTable, optio
     """Return what `windlass up` would start with these options, in the environment of the running processes."""
     inherit_settings(processes)
     with up.make_context("up", arguments({"data_dir": data_dir.root, **options})) as context:
-        drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
+        plugins = load_checked_plugins(context.params["config_path"])
+        if not known.joined:
+            check_safeguards(plugins.records)  # before a working API server is stopped
+        drivers = Drivers(plugins, data_dir)
         for member in members(known, data_dir):
             drivers.require_extra_runtimes(member.name)
         inherit_settings(processes, drivers.of_runtime(known).endpoint_variable)

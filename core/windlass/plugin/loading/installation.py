@@ -4,13 +4,19 @@ An add-on's distribution has the same package as the full distribution. Installe
 and delete them when either distribution is uninstalled.
 """
 
+import sys
 from collections.abc import Iterable
 from importlib import metadata
 
 from windlass.errors import PluginError
 from windlass.plugin.loading.entry_points import PROJECT
 
-REINSTALL = "reinstall Windlass from its repository or wheel with `pip install --force-reinstall --no-deps SOURCE`"
+PIP = f"{sys.executable} -m pip"
+"""The `pip` on the PATH usually belongs to another environment."""
+REINSTALL = (
+    f"reinstall Windlass from its repository or wheel with `{PIP} install --force-reinstall --no-deps SOURCE`, "
+    "or with uv if that installed it"
+)
 MISSING_FILES = f"Windlass's files are incomplete, as after `pip uninstall` of an add-on; {REINSTALL}"
 RENAME = "To use your own copy of an add-on, rename its package and keep the names of its plugins"
 SAME_PACKAGE = f"it has the same package as the built-in plugin, so one copy has replaced or hides the other. {RENAME}"
@@ -27,7 +33,7 @@ def check_removable(name: str) -> None:
     """Raise PluginError if uninstalling a distribution would delete files of Windlass."""
     own, other = ({file.locate() for file in metadata.files(distribution) or ()} for distribution in (PROJECT, name))
     if own & other:
-        raise PluginError(f"{name} shares its files with Windlass; run `pip uninstall {name}`, and then {REINSTALL}")
+        raise PluginError(f"{name} shares its files with Windlass; run `{PIP} uninstall {name}`, and then {REINSTALL}")
 
 
 def core_advice() -> str:

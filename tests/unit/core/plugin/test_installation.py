@@ -1,5 +1,6 @@
 """Add-ons that are installed beside the whole or on the core alone, and built-in plugins whose files are missing."""
 
+import sys
 from importlib import metadata
 
 import pytest
@@ -62,7 +63,7 @@ def test_a_copy_with_another_package_replaces_the_built_in_and_can_be_uninstalle
 def test_a_built_in_without_its_files_says_how_to_repair_it(install):
     manager = loaded(install("windlass", "windlass_deleted.plugin"))
     manager.check()
-    assert REPAIR in manager.records["windlass-queues"].reason
+    assert f"{sys.executable} -m {REPAIR}" in manager.records["windlass-queues"].reason
 
 
 def test_commands_work_while_the_files_of_another_plugin_are_missing(monkeypatch):

@@ -73,8 +73,9 @@ def start(name: str, data_dir: DataDir) -> None:
     cluster, member, _ = _find(data_dir, name)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     since = datetime.now(UTC)
+    was_running = member.process in processes.running()
     start_agent(cluster, data_dir, member, processes, Drivers.recall(data_dir))
-    wait_alive(cluster, data_dir, member, processes, since)
+    wait_alive(cluster, data_dir, member, processes, since, was_running=was_running)
     processes.keep_running(*(process for process in processes.running() if process.endswith(f"-{name}")))
     if cluster.ingress:
         start_ingress(cluster, data_dir, member, processes)

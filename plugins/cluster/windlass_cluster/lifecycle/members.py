@@ -21,7 +21,7 @@ from windlass_cluster.expiry import REJOIN, check_node_certificate
 from windlass_cluster.hosts import host_network, simulated
 from windlass_cluster.hosts.simulated import Host
 from windlass_cluster.lifecycle.daemons import start_daemon, stop_daemons
-from windlass_cluster.lifecycle.ready import wait_for_node, wait_untainted
+from windlass_cluster.lifecycle.ready import wait_for_current_degradations, wait_for_node, wait_untainted
 from windlass_cluster.planning.command_lines import agent_options, node_options
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.progress import run_while_progressing
@@ -114,11 +114,21 @@ def start_agent(
     processes.start(member.process, command, cluster.environment_in(data_dir, member.name))
 
 
-def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, since: datetime) -> None:
+def wait_alive(
+    cluster: Cluster,
+    data_dir: DataDir,
+    member: Member,
+    processes: ProcessTable,
+    since: datetime,
+    *,
+    was_running: bool = False,
+) -> None:
     """Wait until the Node accepts pods and its agent has renewed its Lease after `since`. Raises NotReadyError."""
     with closing(Api.of_agent(cluster, data_dir)) as api:
         if wait_for_node(api, member.name, since, processes, member.process):
             wait_untainted(api, member.name)
+        if not was_running:
+            wait_for_current_degradations(api, member.name, since)
 
 
 def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
@@ -130,7 +140,7 @@ def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, dri
     was_running = member.process in processes.running()
     start_agent(cluster, data_dir, member, processes, drivers)
     try:
-        wait_alive(cluster, data_dir, member, processes, since)
+        wait_alive(cluster, data_dir, member, processes, since, was_running=was_running)
     except WindlassError:
         if not was_running:
             processes.end(member.process, GRACE_SECONDS)  # its record makes `down` clean up

@@ -15,9 +15,12 @@ from windlass.cli.local.ready import (
     wait_for_apiserver,
     wait_until,
 )
+from windlass.clock import parse_rfc3339
+from windlass.plugin.interfaces.degradation import DegradedCondition
 from windlass_cluster.api import Api, error_message
 from windlass_cluster.processes import ProcessTable
 
+FIRST_REPORT_SECONDS = 15
 TAINT_SECONDS = 60
 TAINT_CONTROLLER = "controllers/nodelifecycle"
 OTHER_CONTROLLER_SECONDS = 2
@@ -64,6 +67,27 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
         warn(f"node {node} is not Ready, and starts only host-network pods: {reason.removeprefix(NO_NETWORK_PLUGIN)}")
         return False
     return True
+
+
+def wait_for_current_degradations(api: Api, node: str, since: datetime) -> None:
+    """Wait until an agent that started after `since` has confirmed or removed the previous one's degraded states.
+
+    It holds its Lease before its first report, and the caller is about to print those states as warnings.
+    """
+    deadline = time.monotonic() + FIRST_REPORT_SECONDS
+    while _has_earlier_degradation(api, node, since):
+        if time.monotonic() > deadline:
+            warn(f"node {node} has not reported since its start, so warnings about it may be outdated")
+            return
+        time.sleep(POLL_SECONDS)
+
+
+def _has_earlier_degradation(api: Api, node: str, since: datetime) -> bool:
+    conditions = api.get(f"/api/v1/nodes/{node}").get("status", {}).get("conditions", [])
+    own = [condition for condition in conditions if condition["type"] in tuple(DegradedCondition)]
+    heartbeats = filter(None, (condition.get("lastHeartbeatTime") for condition in own))
+    started = since.replace(microsecond=0)  # heartbeats have whole seconds
+    return any(parse_rfc3339(heartbeat) < started for heartbeat in heartbeats)
 
 
 def wait_untainted(api: Api, node: str) -> None:

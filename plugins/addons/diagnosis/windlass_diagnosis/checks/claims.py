@@ -1,4 +1,4 @@
-"""PersistentVolumeClaims without a volume, or whose volume is on a lost node."""
+"""PersistentVolumeClaims without a volume, or whose volume is on a lost node or was not restored."""
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
@@ -21,6 +21,10 @@ from windlass_kinds.objects.volumes import (
 
 BINDING_SECONDS = 5.0
 PROVISIONING_SECONDS = 20.0
+NOT_RESTORED = "backup.windlass.dev/lost-with"
+"""The annotation of a volume that `restore-cluster` keeps from all nodes."""
+USED_BY_ORIGINAL = "(in use by the original)"
+"""Its value if the reason is a drill."""
 
 
 async def examine(claim: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
@@ -47,10 +51,13 @@ async def lost_node(claim: Obj, cluster: ClusterReader) -> Problem | None:
     if claim.get("status", {}).get("phase") != "Bound":
         return None
     with cluster.optional():  # tenants may read neither nodes nor volumes
+        volumes = await cluster.once(("volumes by name",), lambda: _volumes_by_name(cluster))
+        volume = volumes.get(claim["spec"].get("volumeName", ""))
+        if volume and NOT_RESTORED in annotations_of(volume):  # the new machine may have the name of the lost one
+            return _not_restored(volume)
         selected = await cluster.get(NODES, annotations_of(claim).get(SELECTED_NODE, ""))
         if selected and _is_ready(selected):
             return None
-        volume = await cluster.get(PERSISTENTVOLUMES, claim["spec"].get("volumeName", ""))
         if volume and node_terms(volume):
             nodes = [node for node in await cluster.find(NODES) if fits_node(volume, node)]
             return None if any(map(_is_ready, nodes)) else _unreachable(volume, nodes)
@@ -67,8 +74,24 @@ async def has_lost_volume(pod: Obj, cluster: ClusterReader) -> bool:
     return False
 
 
+async def _volumes_by_name(cluster: ClusterReader) -> dict[str, Obj]:
+    """List the volumes, which costs less than a request for each claim."""
+    return {volume["metadata"]["name"]: volume for volume in await cluster.find(PERSISTENTVOLUMES)}
+
+
 def _is_ready(node: Obj) -> bool:
     return is_condition_true(node.get("status", {}).get("conditions"), "Ready")
+
+
+def _not_restored(volume: Obj) -> Problem:
+    if annotations_of(volume)[NOT_RESTORED] == USED_BY_ORIGINAL:
+        cause = "This cluster is a drill, and does not mount a volume that the original uses."
+        fix = "Leave the claim as it is. A restore that is no drill mounts the volume."
+    else:
+        cause = "The cluster was restored, and the claim's data was in no backup."
+        fix = "To start empty, delete the claim and its pods, and deploy them again."
+    evidence = [f"pods that use the claim cannot start: no node may mount {volume['metadata']['name']}"]
+    return Problem("VolumeLost", cause, fix, evidence)
 
 
 def _unreachable(volume: Obj, nodes: Sequence[Obj]) -> Problem:

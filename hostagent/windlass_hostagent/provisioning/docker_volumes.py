@@ -31,6 +31,7 @@ from windlass_kinds.objects.docker_volumes import (
     MOVING,
     NAMESPACE_LABEL,
     NOT_IN_DOCKER,
+    REPLACED_FILES,
     DockerVolumeRequest,
 )
 
@@ -179,7 +180,7 @@ class DockerVolumes:
         staged = await in_own_thread(links.stage, directory, target)
         await self._check_unused(found)
         if await asyncio.to_thread(lambda: links.has_files(target) or (earlier and target.is_dir())):
-            await self._set_aside(claim, found, earlier)
+            await self._set_aside(claim, volume, found, earlier)
         await in_own_thread(links.move_in, directory, staged, target)
 
     async def _check_unused(self, found: NamedVolume) -> None:
@@ -190,7 +191,7 @@ class DockerVolumes:
                 f"stop {', '.join(users)}"
             )
 
-    async def _set_aside(self, claim: Obj, found: NamedVolume, earlier: Sequence[Path]) -> None:
+    async def _set_aside(self, claim: Obj, volume: Obj, found: NamedVolume, earlier: Sequence[Path]) -> None:
         """Move a volume's files into a new one, which the claim's earlier PersistentVolumes then stand for."""
         labels = {key: text for key, text in found.labels.items() if key in (CREATED_IN, NAMESPACE_LABEL)}
         stem = f"{found.name[:200]}-replaced-{claim['metadata']['uid'][:8]}"
@@ -199,6 +200,9 @@ class DockerVolumes:
         while await asyncio.to_thread(links.has_files, _path_of(aside)):
             number += 1
             aside = await self._docker.create_named_volume(f"{stem}-{number}", labels)
+        # Recorded once and before the move: a retry finds no files here, or the claim's own.
+        if REPLACED_FILES not in annotations_of(volume) and await asyncio.to_thread(links.has_files, _path_of(found)):
+            await self._write(volume["metadata"]["name"], {REPLACED_FILES: aside.name})
         for link in earlier:
             await asyncio.to_thread(links.point, link, _path_of(aside))
         await asyncio.to_thread(links.rename, _path_of(found), _path_of(aside))

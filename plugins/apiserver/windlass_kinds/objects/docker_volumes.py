@@ -9,6 +9,7 @@ from windlass_kinds.rules.docker_volumes import (
     MOVING,
     NAMESPACE_LABEL,
     NOT_IN_DOCKER,
+    REPLACED_FILES,
     REQUEST,
     DockerVolumeRequest,
 )
@@ -22,6 +23,7 @@ __all__ = [
     "MOVING",
     "NAMESPACE_LABEL",
     "NOT_IN_DOCKER",
+    "REPLACED_FILES",
     "REQUEST",
     "DockerVolumeRequest",
 ]

@@ -12,6 +12,7 @@ from windlass import VolumeDriverError
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.named_volumes import NamedVolume
 from windlass.plugin.node_workers import holder_pod_spec
+from windlass_backups.commands.docker_volumes import wait_for_docker
 from windlass_cluster.lifecycle.docker_volumes import remove_created
 from windlass_cluster.volumes import describe_retained, docker_links
 from windlass_hostagent.provisioning import links
@@ -22,6 +23,7 @@ from windlass_kinds.objects.docker_volumes import (
     DOCKER_VOLUME,
     MOVE_IN,
     NOT_IN_DOCKER,
+    REPLACED_FILES,
     REQUEST,
     DockerVolumeRequest,
 )
@@ -177,6 +179,22 @@ async def test_the_next_volume_of_a_claim_takes_the_name_and_the_old_copy_is_kep
     assert docker.files() == {"shop_data": file.split()}
 
 
+@pytest.mark.parametrize("had_files", [False, True])
+async def test_a_restore_mentions_replaced_files_only_if_there_are_some(node, docker, capsys, had_files):
+    if had_files:
+        docker.add("shop_data", file="current")
+    claim = node.provision("backup", restored=True) | {"spec": {"volumeName": "pvc-0"}}
+    await node.attach(claim)
+
+    async def get(_resource, name, _namespace=""):
+        return node.stored.get(name, claim)
+
+    await wait_for_docker(SimpleNamespace(get=get), "shop", "data")
+    printed = capsys.readouterr().err
+    assert printed.startswith("claim data is the Docker volume shop_data")
+    assert ("shop_data-replaced-0" in printed) == had_files
+
+
 async def test_a_restore_waits_for_running_containers(node, docker):
     docker.add("shop_data", file="current")
     docker.running = ["shop-db-1"]
@@ -208,7 +226,8 @@ async def test_an_interrupted_restore_is_finished(node, docker, monkeypatch, sam
     monkeypatch.setattr(Path, "rename", fail_once)
     with pytest.raises(VolumeDriverError, match="killed"):
         await node.attach(new)
-    await node.attach(new)
+    annotations = await node.attach(new)
+    assert docker.files()[annotations[REPLACED_FILES]] == ["current"]
     assert docker.files()["shop_data"] == files_in(node.path(new)) == ["backup"]
     assert files_in(node.path(old)) == ["current"]
     assert files_in(node.folder) == ["pvc-0", "pvc-1"]

@@ -11,7 +11,13 @@ from windlass.errors import ForbiddenError, NotFoundError
 from windlass.objects import annotations_of
 from windlass_backups.builtin_objects import is_ready
 from windlass_backups.commands import session
-from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME, MOVING, NOT_IN_DOCKER, DockerVolumeRequest
+from windlass_kinds.objects.docker_volumes import (
+    DOCKER_VOLUME,
+    MOVING,
+    NOT_IN_DOCKER,
+    REPLACED_FILES,
+    DockerVolumeRequest,
+)
 from windlass_kinds.objects.volumes import MADE_BY_NODE, is_remote
 
 RESPONSE_SECONDS = 30.0
@@ -25,6 +31,7 @@ async def wait_for_docker(client: Client, namespace: str, claim_name: str) -> No
         return
     try:
         problem = await _wait(client, claim["spec"]["volumeName"])
+        volume = await client.get(PERSISTENTVOLUMES, claim["spec"]["volumeName"])
     except (ForbiddenError, NotFoundError):  # only an administrator can read volumes and nodes
         return
     if problem:
@@ -32,9 +39,11 @@ async def wait_for_docker(client: Client, namespace: str, claim_name: str) -> No
             f"warning: the Docker volume {request.name} lacks the data of claim {claim_name}: {problem}", err=True
         )
     elif problem is not None:
-        earlier = f"if that had files, they are in {request.name}-replaced-{claim['metadata']['uid'][:8]}"
-        earlier += ", which `docker volume prune` can delete"
-        click.echo(f"claim {claim_name} is the Docker volume {request.name}; {earlier}", err=True)
+        message = f"claim {claim_name} is the Docker volume {request.name}"
+        aside = annotations_of(volume).get(REPLACED_FILES)
+        if aside:
+            message += f"; its earlier files are in {aside}, which `docker volume prune` can delete"
+        click.echo(message, err=True)
 
 
 async def _wait(client: Client, volume_name: str) -> str | None:

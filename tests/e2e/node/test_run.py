@@ -1,14 +1,17 @@
 """`windlass run` with real containers."""
 
 import re
+import shutil
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
 from tests.support.manual import FILE, sections
 from tests.support.runnable_python import runnable_base
+from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.terminal import run_in_terminal
 from tests.support.waiting import TIMEOUT_SECONDS
 
@@ -95,6 +98,26 @@ def test_a_program_that_exits_with_0_at_its_time_limit_has_failed_and_is_not_res
     _, err, code = user.run("run", *BUSYBOX, "--time=3s", "sh", "-c", "trap 'exit 0' TERM; sleep 600 & wait")
     assert (bool(code), "was stopped at its time limit" in err) == (True, True), err
     assert len(cluster.get("pods", "-n", namespace)["items"]) == 1
+
+
+def test_an_image_without_a_shell_runs_with_or_without_its_client(user, cluster, tmp_path):
+    program = entry("echo", Path(shutil.which("busybox")).read_bytes(), mode=0o755)
+    archive = tmp_path / "bare.tar"
+    archive.write_bytes(docker_archive(Saved([layer(program)], ["bare:1"])))
+    cluster.windlass("images", "import", str(archive), "--data-dir", str(cluster.data_dir))
+    with user.start("run", "--image", "bare:1", "/echo", "alone") as process:
+        submitted = next(line for line in process.stderr if line.startswith("submitted "))
+        process.kill()
+    out, err, code = user.run("run", "--image", "bare:1", "/echo", "attached")
+    assert (out, code, err.count("submitted ")) == ("attached\n", 0, 1), err
+    assert "starts without the launcher" in err
+    out, err, code = user.run("runs", "attach", submitted.split()[1])
+    assert (out, code) == ("alone\n", 0), err
+
+
+def test_a_failed_rank_ends_a_gang_with_its_exit_code(user):
+    _, err, code = user.run("run", *BUSYBOX, "--nodes", "2", "sh", "-c", "[ $RANK = 0 ] || exit 7; exec sleep 600")
+    assert code == 7, err
 
 
 def test_a_shell_has_a_terminal_and_returns_its_exit_code(user):

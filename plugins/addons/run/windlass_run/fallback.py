@@ -1,4 +1,4 @@
-"""Lets a run without a client go on if its image cannot run the launcher. The API server imports this module. Pure.
+"""Lets a run go on if its image cannot run the launcher. The API server imports this module. Pure.
 
 An init container checks the image, and its failure does not fail the run. The controller then marks the Job. A Job's
 template cannot change, so admission takes the launcher out of each further pod.

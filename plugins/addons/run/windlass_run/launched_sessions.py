@@ -2,7 +2,7 @@
 
 import asyncio
 import signal
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -26,15 +26,21 @@ from windlass_run.workdir.places import places_in
 from windlass_run.workdir.records import Record
 
 
-def session_of(scope: Scope, job: Obj, directory: Path | None) -> Session:
+def session_of(scope: Scope, job: Obj, directory: Path | None, reporter: Report = report) -> Session:
     """Return the session of a run that was submitted earlier. Raises WindlassError."""
     if layout_of(job):
-        return LaunchedSession(scope, job, Record(job), directory)
+        return LaunchedSession(scope, job, Record(job), directory, reporter)
     if fallback.reason_of(job):
-        report(fallback.warning(fallback.reason_of(job)))
+        reporter(fallback.warning(fallback.reason_of(job)))
         for place in Record(job).places[1:]:
             output.remember_directory(job, place.local)
-    return Session(scope, job, directory)
+    return Session(scope, job, directory, reporter)
+
+
+def _common_failure(pods: Iterable[Obj]) -> str:
+    """Return why the launcher cannot work, if that is so in all pods. Else ''."""
+    reasons = [states.launcher_failure(pod) for pod in pods if not is_being_deleted(pod)]
+    return reasons[0] if reasons and all(reasons) else ""
 
 
 class LaunchedSession(Session):
@@ -49,6 +55,7 @@ class LaunchedSession(Session):
         self._layout: Layout = layout
         self._record = record
         self._is_submitter = False
+        self._failed_check = ""
         own_directory = Path(Path(self._name).name).absolute()
         places = record.places
         # With another directory than the run's only output, all files go there instead of to the recorded places.
@@ -78,8 +85,17 @@ class LaunchedSession(Session):
             await cancel(client, self._job)  # a local program would get SIGPIPE
             await asyncio.Event().wait()
 
+        def must_submit_again() -> bool:
+            # An API server of version 0.4.0 does not annotate the pods, and would repeat a failed check for minutes.
+            pods = watcher.pods.values()
+            has_check = names.FALLBACK in annotations_of(self._job)
+            if cancels and has_check and not any(names.FALLBACK in annotations_of(pod) for pod in pods):
+                self._failed_check = _common_failure(pods)
+            return bool(self._failed_check)
+
+        earlier = list(self._pods.values())
         try:
-            await first(self.relay.follow(client, watcher, list(self._pods.values())), stop_at_closed_pipe())
+            await first(self.relay.follow(client, watcher, earlier, must_submit_again), stop_at_closed_pipe())
         except* ForbiddenError:
             self._report("warning: you may not exec into the run's pods, so this is its log, and it gets no input")
             self.relay.prints = False
@@ -92,8 +108,7 @@ class LaunchedSession(Session):
 
     def launcher_failure(self) -> str:
         """Return why the launcher cannot work in the run's image, or ''. If so, no program has started."""
-        reasons = [states.launcher_failure(pod) for pod in self._pods.values() if not is_being_deleted(pod)]
-        return reasons[0] if reasons and all(reasons) else ""
+        return self._failed_check or _common_failure(self._pods.values())
 
     def _conclude(self, result: Result) -> int:
         pods = list(self._pods.values())

@@ -16,7 +16,7 @@ from windlass.commands import Scope
 from windlass.plugin.hostfs.files import staging_directory
 from windlass_images.public import Program
 from windlass_run import fallback, output, retention
-from windlass_run.launched_sessions import LaunchedSession
+from windlass_run.launched_sessions import LaunchedSession, session_of
 from windlass_run.launching import TOOLS, Launch, Storage, with_launcher
 from windlass_run.options import Options
 from windlass_run.preparation import Preparation
@@ -96,6 +96,8 @@ class NewRun:
             return None
         if self.is_detached and self.options.image:
             launch = await _after_probe(client, objects[0], launch)
+        elif is_followed:  # this process may be gone by the time that the pod starts
+            launch = replace(launch, checks_image=True)
         await remind(client, self.scope.namespace, places[0].local, self.report)
         launch = await preparation.checked(client, self.scope.namespace, launch, pods)
         stdin = None
@@ -111,7 +113,14 @@ class NewRun:
         session = LaunchedSession(self.scope, job, record, reporter=self.report)
         session.relay.input = None if launch.input == "none" else stdin
         session.relay.seeds = preparation.seeds if is_uploaded else None
+        return await self._follow_launched(client, job, session)
+
+    async def _follow_launched(self, client: Client, job: Obj, session: LaunchedSession) -> Session | None:
+        """Like `_follow`, but handle an image that turns out not to run the launcher."""
         followed = await self._follow(client, job, session)
+        if session.has_lost_launcher:
+            job = await client.get(JOBS, job["metadata"]["name"], self.scope.namespace)
+            return await self._stay_attached(client, job, session_of(self.scope, job, None, self.report))
         if session.launcher_failure():
             with suppress(NotFoundError):
                 await client.delete(
@@ -137,18 +146,25 @@ class NewRun:
 
     async def _follow(self, client: Client, job: Obj, session: Session) -> Session | None:
         """Return the session once the run has finished or its shell is ready, or None for a detached run."""
-        period = f"; its files stay for {retention.period_of(job)} after it ends" if retention.is_unfetched(job) else ""
         if self.is_detached:
             click.echo(job["metadata"]["name"])
-            self.report(f"hint: follow it with `{session.command('attach')}`{period}")
+            self.report(f"hint: follow it with `{session.command('attach')}`{_retention_note(job)}")
             return None
         self.report(f"submitted {job['metadata']['name']}")
+        return await self._stay_attached(client, job, session)
+
+    async def _stay_attached(self, client: Client, job: Obj, session: Session) -> Session:
         try:
             await session.follow(client, cancels=True)
         except Exception:  # as when the token is revoked, or the disk is full
+            period = _retention_note(job)
             self.report(f"hint: unless it was deleted, the run goes on; see `{session.command('attach')}`{period}")
             raise
         return session
+
+
+def _retention_note(job: Obj) -> str:
+    return f"; its files stay for {retention.period_of(job)} after it ends" if retention.is_unfetched(job) else ""
 
 
 async def _after_probe(client: Client, job: Obj, launch: Launch) -> Launch:

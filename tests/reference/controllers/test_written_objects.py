@@ -24,6 +24,21 @@ ROUNDS = 30
 RESOURCES = {kind.plural: kind.resource for kind in builtin_scheme() if kind.version == "v1"}
 INCIDENTAL = re.compile(r"^EndpointSlice/\S+ metadata\.(generation|generateName)$")
 """The number of writes depends on timing, and Kubernetes drops the `generateName` of a mirrored slice in an update."""
+TRIGGER_TIME = "Endpoints/web metadata.annotations.endpoints.kubernetes.io/last-change-trigger-time"
+
+
+def may_lose_trigger_time(actions):
+    """Return whether a step creates several pods at once.
+
+    Kubernetes' Endpoints controller marks a pod's change as seen before it writes. If its cache still lacks the write
+    for the previous pod, it retries, finds no new change, and removes the annotation.
+    """
+    pods = [action for action in actions if isinstance(action, dict) and action["kind"] == "Pod"]
+    return len(pods) > 1
+
+
+def endpoints_of(values):
+    return {key: value for key, value in values.items() if key.startswith("Endpoints/")}
 
 
 def act(target, namespace, action):
@@ -74,8 +89,15 @@ def results(cluster, tmp_path_factory):  # noqa: F811
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_scenario(results, name):
     differences = {}
+    endpoints = {}
+    may_be_lost = False
     for step, snapshots in enumerate(results[: len(SCENARIOS[name])], 1):
         expected, actual = (one[name] for one in snapshots)
+        if endpoints_of(expected) != endpoints:  # otherwise the result of the last write remains
+            endpoints = endpoints_of(expected)
+            may_be_lost = may_lose_trigger_time(SCENARIOS[name][step - 1])
+        if may_be_lost:
+            expected.setdefault(TRIGGER_TIME, "TIME")
         common = {key.split()[0] for key in expected} & {key.split()[0] for key in actual}
         for key in sorted(expected | actual):
             if key.split()[0] not in common and not key.endswith(" kind"):

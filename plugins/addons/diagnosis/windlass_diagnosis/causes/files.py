@@ -5,7 +5,7 @@ import re
 
 from windlass_diagnosis.causes import commands
 from windlass_diagnosis.causes.cause import Cause
-from windlass_diagnosis.causes.paths import path_in
+from windlass_diagnosis.causes.paths import is_missing_within, path_in
 from windlass_diagnosis.causes.settings import Mount, Settings, is_within, volume_sources
 from windlass_diagnosis.causes.signs import ErrorLine
 from windlass_diagnosis.wording import did_you_mean, listed, similar
@@ -23,7 +23,7 @@ def missing(error_line: ErrorLine, settings: Settings) -> Cause | None:
         if cause:
             return cause
     path = path_in(error_line, settings)
-    if not path or f" in {path}" in error_line.line.replace('"', "").replace("'", ""):  # what is missing is within it
+    if not path or is_missing_within(path, error_line):
         return None
     if path in settings.files or error_line.line.startswith(("exec /", "exec .")):
         return _no_interpreter(path, settings)

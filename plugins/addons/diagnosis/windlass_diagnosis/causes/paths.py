@@ -9,6 +9,7 @@ from windlass_diagnosis.causes.signs import ErrorLine
 _WORD = re.compile(r"[^\s'\"`,;()\[\]<>{}\\=]+")
 _FILE = re.compile(r"[\w@+~-]*[./][\w.@+~/-]*")
 _EXTENSION = re.compile(r".*\.[a-z]{2,10}")
+_FILE_NOUN = re.compile(r"\b(?:file|directory|folder|path|command|applet|executable|script)\b", re.IGNORECASE)
 _MOUNT_TARGET = re.compile(r'rootfs at \\?"(/[^"\\]*)')
 _PROGRAM = re.compile(
     r'exec: "([^"]+)"'
@@ -24,6 +25,19 @@ def path_in(error_line: ErrorLine, settings: Settings) -> str:
     if found and "/" not in path:
         return path
     return path and posixpath.normpath(posixpath.join(settings.container.spec.get("workingDir", ""), path))
+
+
+def is_missing_within(path: str, error_line: ErrorLine) -> bool:
+    """Return whether the error is about a part of the file, as in `PATH: line 3: field port not found`."""
+    if f" in {path}" in error_line.line.replace('"', "").replace("'", ""):
+        return True
+    predicate = error_line.line[error_line.position :]
+    if not predicate.lower().startswith(("not found", "does not exist")):  # the other phrases are only about files
+        return False
+    subject = error_line.line[: error_line.position].rpartition(": ")[2]
+    if posixpath.basename(path) in subject + predicate:
+        return False
+    return any(char.isalpha() for char in subject) and not _FILE_NOUN.search(subject)
 
 
 def _nearest_path(error_line: ErrorLine) -> str:

@@ -13,6 +13,7 @@ from windlass_diagnosis.containers import containers_of
 FILES = {"main.py": "import os", "util.py": "", "app.json": '{"a": 1,}', "site.conf": "proxy_pass ${BACKEND};"}
 OBJECTS = (core("ConfigMap", "files", data=FILES), service("web"))
 APP = mount("/app", {"configMap": {"name": "files"}})
+BIND = mount("/app", {"hostPath": {"path": "/srv"}})
 TRACE = 'Traceback (most recent call last):\n  File "/app/main.py", line 3, in <module>\n'
 
 
@@ -39,8 +40,13 @@ CRASHES = [
      "only root may open port 80"),
     ("[Errno 111] Connection refused", {"args": ['s.connect(("localhost", 5432))']}, 'Service "db" has port 5432'),
     ("sh: /app/run.sh: not found", mount("/app", {"hostPath": {"path": "/srv"}}), 'probably because "/app/run.sh" is not in'),
+    ("error: open /app/a.yml: file does not exist", BIND, '"/app/a.yml" is not in'),
+    ("error: settings /app/b.yml not found", BIND, '"/app/b.yml" is not in'),
+    ("error: certificate not found: /app/c.pem", BIND, '"/app/c.pem" is not in'),
 ]
 UNCONFIRMED = [
+    (r'level=error err="parsing YAML file /app/a.yml: yaml: unmarshal errors:\n  line 33: field sd not found in type config.Scrape"', BIND),
+    ('psql: /app/init.sql: ERROR: relation "users" does not exist', BIND),
     ('error: key "port" not found in /app', APP),
     ("error: /app: not found", APP),
     ("Error: environment variable LOG_LEVEL has an invalid value", {}),

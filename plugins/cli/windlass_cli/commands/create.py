@@ -69,7 +69,7 @@ def _data_options(function: Callable[..., Obj]) -> Callable[..., Obj]:
         multiple=True,
         type=click.Path(),
         metavar="[KEY=]PATH",
-        help="A file, or each file of a directory.",
+        help="A file, or each file of a directory. Subdirectories and links in it are skipped.",
     )
     @click.option("--from-env-file", multiple=True, type=click.Path(), help="A file with lines of KEY=VALUE.")
     @functools.wraps(function)

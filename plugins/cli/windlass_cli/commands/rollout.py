@@ -102,6 +102,7 @@ def undo(scope: Scope, target: Target, workload: Obj, *, to_revision: int, dry_r
     """Roll back to an earlier revision.
 
     The manifest is not changed, so the next `windlass apply` rolls forward again.
+    The contents of volumes, Secrets and ConfigMaps are not rolled back.
     """
     _reject_paused(target, workload)
     revisions = revisions_of(scope, workload)
@@ -115,6 +116,15 @@ def undo(scope: Scope, target: Target, workload: Obj, *, to_revision: int, dry_r
         return
     scope.patch(scope.path(target), revision.restoring_patch(workload), FIELD_MANAGER, "json-patch", dry_run=dry_run)
     click.echo(f"{target.label} rolled back{dry_run_note(dry_run=dry_run)}")
+    _warn_about_node_files(target, revision)
+
+
+def _warn_about_node_files(target: Target, revision: Revision) -> None:
+    """Name the host paths, such as a Compose service's secret files. A revision does not have their contents."""
+    volumes = revision.template["spec"].get("volumes") or ()
+    paths = sorted({volume["hostPath"]["path"] for volume in volumes if volume.get("hostPath")})
+    if paths:
+        click.echo(f"warning: {target.label}: files on the node are not rolled back: {', '.join(paths)}", err=True)
 
 
 @scoped_command()

@@ -54,9 +54,13 @@ def _files(text: str) -> Iterator[Entry]:
         yield name, key if equals else path.name, read_limited(name)
         return
     try:
-        files = sorted(entry for entry in path.iterdir() if entry.is_file() and not entry.is_symlink())
+        entries = set(path.iterdir())
+        files = sorted(entry for entry in entries if entry.is_file() and not entry.is_symlink())
     except OSError as error:
         raise WindlassError(f"{name}: {error.strerror}") from error
+    skipped = ", ".join(sorted(entry.name for entry in entries.difference(files)))
+    if skipped:
+        click.echo(f"warning: {name}: --from-file reads only regular files, and skips {skipped}", err=True)
     for file in files:
         yield str(file), file.name, read_limited(str(file))
 

@@ -58,7 +58,8 @@ def _other_tool_hint(name: str, text: str, others: Iterable[str]) -> str:
     roots = {path.name.lower().partition(".")[0]: path.parent for path in markers}
     if "chart" in roots or _CHART.search(text):
         root = roots.get("chart") or (file.parent.parent if file.parent.name == "templates" else file.parent)
-        return _converted("part of a Helm chart", f"helm template NAME {_argument(root)}")
+        what = "part of a Helm chart (if it has hooks or tests, use `helm install`)"
+        return _converted(what, f"helm template NAME {_argument(root)}")
     if _COMPOSE.search(text):
         return (
             "this is a Compose file, which needs the plugin windlass-compose; "

@@ -165,8 +165,7 @@ class Batch:
         self._note_definition(manifest, applied)
         result.warnings += warnings_in(response.headers)
         result.warnings += surprises.hook_warnings(manifest.obj)
-        if before:
-            result.warnings += surprises.leftover_key_warnings(manifest.obj, applied)
+        result.warnings += surprises.leftover_key_warnings(manifest.obj, before or {}, applied)
         result.applied = applied if self._options.include_object else None
         result.uid = "" if self._options.dry_run else applied["metadata"].get("uid", "")
         if response.status == 201:

@@ -21,14 +21,15 @@ def hook_warnings(declared: Obj) -> list[str]:
     return [f"this Helm hook ({events}) is applied at once, like any other object; {advice}"]
 
 
-def leftover_key_warnings(declared: Obj, applied: Obj) -> list[str]:
+def leftover_key_warnings(declared: Obj, before: Obj, applied: Obj) -> list[str]:
     """Warn about keys of a ConfigMap or Secret that the manifest lacks, and that no other client maintains."""
     if declared["apiVersion"] != "v1" or declared["kind"] not in ("ConfigMap", "Secret"):
         return []
     declared_keys = _keys(declared)
     if not declared_keys:  # the manifest only adds metadata, or is a placeholder for a controller
         return []
-    leftovers = sorted(_keys(applied) - declared_keys - _maintained_keys(applied))
+    kept = _keys(before) & _keys(applied)
+    leftovers = sorted(kept - declared_keys - _maintained_keys(applied))
     if not leftovers:
         return []
     listed = ", ".join(leftovers[:MAX_LISTED])

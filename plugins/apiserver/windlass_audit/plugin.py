@@ -17,12 +17,12 @@ class AuditSchema(Schema):
     """Settings of the audit log."""
 
     path = fields.String(
-        validate=ABSOLUTE, metadata={"description": "File to append audit events to.", "default": "no audit log"}
+        validate=ABSOLUTE, metadata={"description": "Absolute path of the log file.", "default": "no audit log"}
     )
     policy = fields.String(
         validate=ABSOLUTE,
         metadata={
-            "description": "File with a Kubernetes audit Policy.",
+            "description": "Absolute path of a file with a Kubernetes audit Policy.",
             "default": "`Metadata` for all but health checks and Lease renewals",
         },
     )

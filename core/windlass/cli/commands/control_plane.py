@@ -20,6 +20,7 @@ from windlass.cli.local import api_access
 from windlass.cli.local.api import REPORTS, ApiConnection, admin_context
 from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, LOOPBACK, LocalCluster, changed_options
 from windlass.cli.local.command_lines import arguments
+from windlass.cli.local.config_changes import note_config_changes
 from windlass.cli.local.control_plane import (
     GRACE_SECONDS,
     ROLLBACK_GRACE_SECONDS,
@@ -117,6 +118,7 @@ def up(context: click.Context, /, data_dir: DataDir, **_options: Any) -> None:
     data_dir.prepare()
     note_new_machine(data_dir)
     issue_control_plane(data_dir, cluster)
+    note_config_changes(known, cluster, data_dir)
     cluster.save(data_dir)
     since = None if MANAGER in running else datetime.now(UTC)
     try:
@@ -189,6 +191,7 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
             "run `windlass down` and `windlass up`"
         )
     issue_control_plane(data_dir, cluster)
+    note_config_changes(known, cluster, data_dir)
     cluster.save(data_dir)
     for name in PROCESSES:
         if name in names or not names:

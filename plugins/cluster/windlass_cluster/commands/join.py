@@ -15,6 +15,7 @@ from windlass.certificates import write_private
 from windlass.cli.local.api import fetch
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.cluster import SERVICE_CIDRS, changed_options
+from windlass.cli.local.config_changes import note_config_changes
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address, with_file_choices
 from windlass.cli.local.plugins import load_checked_plugins
@@ -321,6 +322,7 @@ def _join_as_node(
     _keep_inherited(data_dir, sections)
     note_new_machine(data_dir)
     cluster.save(data_dir)
+    note_config_changes(known, cluster, data_dir)
     note_auto_warning(cluster, data_dir, drivers)
     with caught_up(cluster, data_dir, processes, joining.server):
         run_joined(cluster, data_dir, processes, drivers)

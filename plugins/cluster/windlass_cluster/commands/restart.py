@@ -10,6 +10,7 @@ from windlass.cli.connection import connect, kubeconfig_options
 from windlass.cli.hints import directory_hint
 from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, changed_options
 from windlass.cli.local.command_lines import Options, arguments
+from windlass.cli.local.config_changes import note_config_changes
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.processes.environment import inherit_settings
@@ -130,6 +131,7 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         if not cluster.joined:
             issue_identities(data_dir, cluster)
         cluster.save(data_dir)
+        note_config_changes(known, cluster, data_dir)
         note_auto_warning(cluster, data_dir, drivers)
         chosen = [name for name in own if name in names or not names]
         if ZOOKEEPER in chosen:

@@ -13,6 +13,7 @@ from click.core import ParameterSource
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, LOOPBACK, SERVICE_CIDR, changed_options
+from windlass.cli.local.config_changes import note_config_changes
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address, check_store_url, with_file_choices
@@ -328,6 +329,7 @@ def start(
     `joins` is the API server of the cluster that this machine is joining.
     """
     note_new_machine(data_dir)
+    note_config_changes(known, cluster, data_dir)
     note_auto_warning(cluster, data_dir, drivers)
     if cluster.joined:
         cluster.save(data_dir)

@@ -17,8 +17,9 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.table import ProcessTable
 from windlass.cli.main import cli
 from windlass.cli.own_commands import FALLBACK_COMMANDS
-from windlass.errors import ConfigError, WindlassError
+from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands import restart as whole_restart
 from windlass_cluster.commands import up as whole_up
 from windlass_cluster.rollouts.directory import RolloutDir
 
@@ -107,6 +108,42 @@ def test_up_remembers_its_options_and_rejects_others_while_it_runs(data_dir, tmp
     assert {name for name, pid in pids(data_dir).items() if pid != before[name]} == {"manager"}
     run("down")
     assert "store memory" in run("up", "--config", config)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("runner", [run, run_whole])
+@pytest.mark.parametrize("command", ["up", "restart"])
+def test_another_file_reports_the_dropped_settings(data_dir, tmp_path, monkeypatch, runner, command):
+    for name in ("start_cluster", "report_degradations", "wait_for_address"):
+        monkeypatch.setattr(whole_up, name, mock.Mock())
+    for name in ("restart_processes", "report_degradations"):
+        monkeypatch.setattr(whole_restart, name, mock.Mock())
+    without_agent = '[plugins]\nblocked = ["windlass-hostagent"]\n'
+    first = tmp_path / "first.toml"
+    first.write_text(f"{without_agent}deadline_seconds = 20\n")
+    second = tmp_path / "second.toml"
+    second.write_text(without_agent)
+    run("up", "--config", first)
+    if command == "up":
+        run("down")
+    assert "are dropped: plugins.deadline_seconds;" in runner(command, "--config", second)
+    assert LocalCluster.load(data_dir).config == str(second)
+
+
+@pytest.mark.long
+def test_restart_stops_nothing_if_a_safeguard_has_failed(data_dir, tmp_path, monkeypatch):
+    config = tmp_path / "windlass.toml"
+    config.write_text('[plugins]\nblocked = ["windlass-hostagent"]\n')
+    run("up", "--config", config)
+    before = pids(data_dir)
+    assert before.keys() == {"apiserver", "manager"}
+    restart_processes = mock.Mock()
+    monkeypatch.setattr(whole_restart, "restart_processes", restart_processes)
+    monkeypatch.setitem(sys.modules, "windlass_admission.plugin", None)
+    with pytest.raises(PluginError, match=r"windlass-admission .*needs this plugin to check requests"):
+        run_whole("restart")
+    restart_processes.assert_not_called()
+    assert pids(data_dir) == before
 
 
 def test_restart_does_not_start_a_stopped_cluster(data_dir):

@@ -1,0 +1,71 @@
+"""The warnings about settings that a configuration file no longer has."""
+
+import pytest
+
+from windlass.cli.local.cluster import LocalCluster
+from windlass.cli.local.command_lines import CLUSTER_CHOICES
+from windlass.cli.local.config_changes import RECORD, note_config_changes
+from windlass.cli.local.datadir import DataDir
+
+AUDIT = '[plugins.config.windlass-audit]\npath = "/private/audit.log"\n'
+
+
+@pytest.fixture
+def start(tmp_path, capsys):
+    """Return a function that takes a file's name and text, and returns the warnings of a start with it."""
+    data_dir = DataDir(tmp_path)
+    data_dir.prepare()
+    clusters = [None]
+
+    def start(name, text, **options):
+        path = tmp_path / name
+        path.write_text(text)
+        cluster = LocalCluster("sqlite", "", 6443, "one", "127.0.0.1", "", config=str(path), **options)
+        note_config_changes(clusters[-1], cluster, data_dir)
+        clusters.append(cluster)
+        return capsys.readouterr().err
+
+    return start
+
+
+@pytest.mark.parametrize("missing", ["a.toml", f"run/{RECORD}"])
+def test_another_file_lists_the_dropped_keys_once(start, tmp_path, missing):
+    assert start("a.toml", f"{AUDIT}[apiserver]\nworkers = 2") == ""
+    (tmp_path / missing).unlink()
+    warnings = start("b.toml", "[apiserver]\nworkers = 3")
+    assert "a.toml, so these settings are dropped: plugins.config.windlass-audit.path;" in warnings
+    assert "audit.log" not in warnings
+    assert start("b.toml", "[apiserver]\nworkers = 3") == ""
+
+
+def test_a_copied_file_and_a_deleted_key_need_no_warning(start):
+    start("a.toml", AUDIT)
+    assert start("b.toml", AUDIT) == ""
+    assert start("b.toml", "") == ""
+
+
+def test_a_lost_file_and_a_damaged_record_do_not_prevent_the_start(start, tmp_path):
+    start("a.toml", AUDIT)
+    (tmp_path / "a.toml").unlink()
+    (tmp_path / "run" / RECORD).write_text("")
+    assert start("b.toml", "") == ""
+
+
+@pytest.mark.parametrize("name", ["a.toml", "b.toml"])
+def test_remembered_options_are_reported_as_kept(start, name):
+    start("a.toml", "\n".join(f"hostagent.{option} = 1" for option in CLUSTER_CHOICES))
+    warnings = start(name, "")
+    for option in CLUSTER_CHOICES:
+        assert f"hostagent.{option}, but the cluster remembers" in warnings
+    assert "are dropped" not in warnings
+
+
+def test_an_option_that_the_command_line_changes_is_not_kept(start):
+    start("a.toml", "hostagent.max_pods = 50", max_pods=50)
+    assert start("a.toml", "", max_pods=60) == ""
+
+
+def test_removed_labels_are_reported(start):
+    start("a.toml", 'hostagent.node_labels = "zone=a,disk=ssd"')
+    assert "label node NAME disk-`" in start("a.toml", 'hostagent.node_labels = "zone=b"')
+    assert "label node NAME zone-`" in start("b.toml", "")

@@ -99,6 +99,7 @@ def holder_pod_spec(claim: str) -> Obj:
     """
     container = {
         "name": "holder",
+        # Users' image policies exempt this exact name, so adding a tag would stop their backups after an upgrade.
         "image": "none.invalid/holder",
         "command": list(_HOLDER_COMMAND),
         "volumeMounts": [{"name": "held", "mountPath": "/held"}],

@@ -41,7 +41,11 @@ async def create(cluster: Cluster, task: Obj, resource: Resource, body: Obj) -> 
         with suppress(AlreadyExistsError):
             await cluster.client.create(resource, {**body, "metadata": metadata})
     except (ForbiddenError, InvalidError) as error:
-        raise FailedError("Denied", f"cannot create a temporary object: {error}") from error
+        message = f"cannot create a temporary object: {error}"
+        if resource == PODS:
+            image = body["spec"]["containers"][0]["image"]
+            message += f". This pod only mounts the volume. If a policy restricts images, exempt {image}"
+        raise FailedError("Denied", message) from error
 
 
 async def temporary_claim(cluster: Cluster, task: Obj, model: Obj, spec: Obj, node: str) -> Obj:

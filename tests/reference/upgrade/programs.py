@@ -3,11 +3,15 @@
 import subprocess
 import sys
 import tempfile
+from importlib import metadata
 from pathlib import Path
+
+from tests.support.environments import write_wheel
 
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
 PREVIOUS_RELEASE = "dffb7d60"
+WRITTEN_BY_PIP = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json")
 
 
 def previous_windlass(outside, release=PREVIOUS_RELEASE):
@@ -20,6 +24,15 @@ def previous_windlass(outside, release=PREVIOUS_RELEASE):
             subprocess.run([sys.executable, "-m", "venv", prefix], check=True)
             subprocess.run([*outside, prefix / "bin/pip", "install", "--quiet", source.name], check=True)
     return prefix / "bin/windlass"
+
+
+def previous_wheel(outside, directory):
+    """Pack the installed files of the previous release as a wheel, for environments that a test may change."""
+    site = next(previous_windlass(outside).parents[1].glob("lib/*/site-packages"))
+    (installed,) = metadata.distributions(name="windlass", path=[str(site)])
+    paths = [path for path in installed.files if ".." not in path.parts and path.suffix != ".pyc"]
+    files = {str(path): path.read_binary() for path in paths if path.name not in WRITTEN_BY_PIP}
+    return write_wheel(directory, "windlass", installed.version, files, installed.read_text("METADATA"))
 
 
 def kubectl(outside, version):

@@ -1,0 +1,266 @@
+"""A cluster of the previous release that uses its features together is upgraded under traffic, and goes back.
+
+The steps are those of docs/operate/upgrading.md, and the tests run in order. `home` has the user's files.
+"""
+
+import base64
+import json
+from types import SimpleNamespace
+
+import pytest
+
+from tests.reference.upgrade.programs import previous_wheel
+from tests.reference.upgrade.test_rolling_upgrade import identities
+from tests.reference.upgrade.two_machines import steady_traffic, two_machines
+from tests.support.environments import windlass_wheel
+from tests.support.manual import script_of, sections
+from tests.support.restic import PASSWORD, create_repository
+from tests.support.run_user import busybox_tools
+from tests.support.runnable_python import runnable_base
+from tests.support.waiting import wait_until
+from windlass.version import __version__
+
+pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox, pytest.mark.wireguard, pytest.mark.restic]
+COMPOSE = "cd shop; windlass compose"
+REINSTALL = "python -m pip install --force-reinstall --no-index --no-deps --no-compile"
+PASSPHRASE = "--passphrase-file password.txt"
+
+
+@pytest.fixture(scope="module")
+def cluster(outside, tmp_path_factory):
+    root = tmp_path_factory.mktemp("used")
+    wheel = previous_wheel(outside, root)
+    with two_machines(root, wheel) as (internet, server, worker):
+        (server.home / "base.tar").write_bytes(runnable_base(tools=busybox_tools()))
+        (server.home / "password.txt").write_text(PASSWORD)
+        yield SimpleNamespace(
+            internet=internet,
+            server=server,
+            worker=worker,
+            get=lambda *arguments: internet.administrators_view(server.host).get(*arguments),
+            previous_wheel=wheel,
+            previous_version=wheel.name.split("-")[1],
+            services={},
+            runs={},
+            volume_backups={},
+        )
+
+
+def as_user(cluster, user, command):
+    return cluster.server(f"cd training; KUBECONFIG=~/{user}.kubeconfig windlass {command}")
+
+
+def submit(cluster, user, name, awaited=""):
+    """Start a run on the worker. Wait until it has finished, or until it runs if it awaits a file."""
+    options = "--detach --base ~/base.tar --output results --node-selector kubernetes.io/hostname=worker"
+    run = as_user(cluster, user, f"run {options} train.py {name} {awaited}").strip()
+    cluster.runs[name] = run
+    wait_until(lambda: cluster.get("job", run, "-n", user)["status"].get("ready" if awaited else "succeeded"))
+
+
+def check_run(cluster, user, name):
+    assert not (cluster.server.home / "training/results" / name).exists()
+    assert as_user(cluster, user, f"runs attach {cluster.runs[name]}") == f"{name} started\n{name} done\n"
+    assert cluster.server(f"cat training/results/{name}") == f"result of {name}\n"
+
+
+def leave_data(cluster, period, user):
+    """Add a user with a Secret and a deleted run, write to the shop's volume, and take both kinds of backup."""
+    server = cluster.server
+    server(f"windlass users add {user}")
+    as_user(cluster, user, f"create secret generic token --from-literal value=secret-of-{period}")
+    submit(cluster, user, f"deleted-{period}")
+    as_user(cluster, user, f"delete job/{cluster.runs[f'deleted-{period}']}")
+    wait_until(lambda: not cluster.get("pods", "-n", user)["items"])
+    server(f"{COMPOSE} exec -T db sh -c 'echo {period} >>/srv/data/orders'")
+    printed = server("windlass volumes backup data -n shop")
+    cluster.volume_backups[period] = printed.partition("volumebackup/")[2].split()[0]
+    server(f"windlass backup {period}.backup --include-keys {PASSPHRASE}")
+
+
+def check_data(cluster, period, user):
+    """Check that the user can read what `leave_data` has left, and that the store has encrypted the Secret."""
+    encoded = base64.b64encode(f"secret-of-{period}".encode())
+    assert json.loads(as_user(cluster, user, "get secret token -o json"))["data"] == {"value": encoded.decode()}
+    stored = b"".join(path.read_bytes() for path in cluster.server.host.data_dir.glob("state.db*"))
+    assert f"{user}/token".encode() in stored
+    assert encoded not in stored
+
+    job = f"job/{cluster.runs[f'deleted-{period}']}"
+    assert f"deleted-{period} done" in as_user(cluster, user, f"logs {job}")
+    _, record = as_user(cluster, user, f"history {job}").splitlines()
+    assert record.split()[1:3] == [user, "Succeeded"]
+
+
+def check_network_is_encrypted(cluster):
+    server = cluster.server.host
+    worker = cluster.worker.host
+    cluster.internet.wait_tunnels({server: {"worker": "direct"}, worker: {"server": "direct"}})
+    with cluster.internet.capture() as packets:
+        for machine in (cluster.server, cluster.worker):  # one of them reaches `web` through the tunnel
+            assert machine(f"busybox wget -qO- http://{machine.host.address}:8080/cgi-bin/page?title.txt") == "Shop\n"
+    assert packets
+    assert b"title.txt" not in packets
+
+
+def wait_for_orders(cluster, *expected):
+    def orders():
+        return [machine.page("data/orders").split() for machine in (cluster.server, cluster.worker)]
+
+    wait_until(lambda: orders() == [list(expected)] * 2, interval=0.5, details=orders)
+
+
+def wait_for_version(cluster, version):
+    def versions():
+        found = [node["status"]["nodeInfo"]["kubeletVersion"] for node in cluster.get("nodes")["items"]]
+        found.append(cluster.internet.administrators_view(cluster.server.host).request("GET", "/version")["gitVersion"])
+        return [one.partition("+windlass.")[2] for one in found]
+
+    wait_until(lambda: versions() == [version] * 3, details=versions)
+    assert version in cluster.server("windlass --version")
+
+
+def pods(cluster, *selection):
+    """Return the UID, the container IDs and the restart counts of the pods, by name."""
+    return identities({pod["metadata"]["name"]: pod for pod in cluster.get("pods", *selection)["items"]})
+
+
+def services(cluster):
+    return pods(cluster, "-n", "shop", "-l", "compose.windlass.dev/service in (web, db)")
+
+
+def restore_volume(cluster, period):
+    backup = cluster.volume_backups[period]
+    cluster.server(f"windlass volumes restore data -n shop --backup {backup} --to data --overwrite --timeout 3m")
+
+
+def restore_objects(cluster, file, passphrase=PASSPHRASE):
+    cluster.server("windlass down --keep-pods --keep-store")
+    assert "passphrase" in cluster.server(f"windlass restore {file} --force 2>&1", exit_code=1)
+    cluster.server(f"windlass restore {file} --force {passphrase}")
+    cluster.server("windlass up")
+
+
+def test_the_previous_release_starts(cluster):
+    server = cluster.server
+    server(f"windlass up --encrypt --runtime docker --node-name server --node-ip {server.host.address}")
+    join = server("windlass token create").splitlines()[0]
+    cluster.worker(f"{join} --runtime process --node-name worker")
+    wait_for_version(cluster, cluster.previous_version)
+    repository = create_repository(server.home / "repository")
+    server(f"windlass volumes repository add main {repository} --password-file password.txt")
+    server(f"{COMPOSE} up -d")
+
+
+def test_the_previous_release_is_used(cluster):
+    leave_data(cluster, "before", "ann")
+    submit(cluster, "ann", "finished")
+    submit(cluster, "ann", "forgotten")
+    submit(cluster, "ann", "running", awaited="/tmp/continue")
+    wait_for_orders(cluster, "before")
+    check_network_is_encrypted(cluster)
+
+
+def test_the_upgrade_restarts_no_pod_and_fails_no_request(cluster, tmp_path):
+    before = pods(cluster, "--all-namespaces")
+    cluster.services = services(cluster)
+    assert len(before) == 6  # three services and three runs
+    assert len(cluster.services) == 2
+    with steady_traffic(cluster.server, cluster.worker):
+        cluster.server(f"windlass upgrade {windlass_wheel(tmp_path)} --settle-seconds 1")
+        wait_for_version(cluster, __version__)
+    assert pods(cluster, "--all-namespaces") == before
+    check_network_is_encrypted(cluster)
+
+
+def test_unchanged_files_replace_nothing(cluster):
+    before = pods(cluster, "-n", "shop")
+    with steady_traffic(cluster.server, cluster.worker):
+        cluster.server("cd shop; windlass apply -f compose.yaml --wait")
+        assert pods(cluster, "-n", "shop") == before
+        assert cluster.server.page("data/migrations") == "migrated\n"
+        cluster.server(f"{COMPOSE} up -d")  # which runs the finished task again, as Docker Compose does
+        wait_until(lambda: cluster.server.page("data/migrations") == "migrated\n" * 2)
+    assert services(cluster) == cluster.services
+    assert "problems: none" in cluster.server("windlass status")
+
+
+def test_the_earlier_data_and_runs_are_there(cluster):
+    check_data(cluster, "before", "ann")
+    check_run(cluster, "ann", "finished")
+    as_user(cluster, "ann", f"exec job/{cluster.runs['running']} -- touch /tmp/continue")
+    check_run(cluster, "ann", "running")
+
+
+def test_the_new_release_restores_the_backup_that_the_upgrade_wrote(cluster):
+    as_user(cluster, "ann", "delete secret token")
+    with steady_traffic(cluster.server, cluster.worker):
+        data_dir = cluster.server.host.data_dir
+        restore_objects(cluster, f"{data_dir}/before-upgrade-*.backup", f"--passphrase-file {data_dir}/state.key")
+        check_data(cluster, "before", "ann")
+    assert services(cluster) == cluster.services
+
+
+def test_the_new_release_restores_an_earlier_volume_backup(cluster):
+    cluster.server(f"{COMPOSE} exec -T db sh -c 'echo mistake >/srv/data/orders'")
+    restore_volume(cluster, "before")
+    wait_for_orders(cluster, "before")
+
+
+def test_the_new_release_is_used(cluster):
+    submit(cluster, "ann", "new")
+    check_run(cluster, "ann", "new")
+    submit(cluster, "ann", "unfetched")
+    cluster.server("cp shop/later.yaml shop/compose.override.yaml")
+    cluster.server(f"{COMPOSE} up -d")
+    cluster.server(f"{COMPOSE} exec -T cart sh -c 'echo milk >/data/cart'")
+    leave_data(cluster, "after", "bob")
+    check_data(cluster, "after", "bob")
+
+
+def test_it_goes_back(cluster):
+    for machine in (cluster.worker, cluster.server):
+        for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
+            if "/pip install" in line:
+                machine(f"{REINSTALL} {cluster.previous_wheel}")
+            elif "for 0.3.0 or earlier" not in line:
+                machine(line)
+    wait_for_version(cluster, cluster.previous_version)
+    wait_for_orders(cluster, "before", "after")
+    check_network_is_encrypted(cluster)
+
+
+def test_the_previous_release_has_the_data_of_both_periods(cluster):
+    check_data(cluster, "before", "ann")
+    check_data(cluster, "after", "bob")
+    listed = as_user(cluster, "ann", "runs list")
+    for name in ("finished", "running", "new"):
+        assert [cluster.runs[name], "Succeeded"] in [line.split()[:2] for line in listed.splitlines()]
+    check_run(cluster, "ann", "forgotten")
+    as_user(cluster, "ann", f"runs fetch {cluster.runs['unfetched']} --output ~/volume")
+    assert cluster.server("find volume/files -name unfetched -exec cat {} +") == "result of unfetched\n"
+
+
+def test_the_previous_release_deploys_the_project_on_its_data(cluster):
+    before = services(cluster)
+    cluster.server(f"{COMPOSE} stop cart")
+    assert "shop_carts" in cluster.server("docker volume ls --quiet --filter dangling=false").split()  # by its hold
+    cluster.server(f"{COMPOSE} up -d")
+    assert cluster.server(f"{COMPOSE} exec -T cart cat /data/cart") == "milk\n"
+    wait_for_orders(cluster, "before", "after")
+    assert services(cluster) == before
+    cluster.server("windlass volumes backup data -n shop")
+    assert "problems: none" in cluster.server("windlass status")
+
+
+def test_the_previous_release_restores_the_later_backup_of_objects(cluster):
+    as_user(cluster, "bob", "delete secret token")
+    restore_objects(cluster, "after.backup")
+    check_data(cluster, "after", "bob")
+
+
+def test_the_previous_release_restores_the_volume_backups_of_both_periods(cluster):
+    restore_volume(cluster, "before")
+    wait_for_orders(cluster, "before")
+    restore_volume(cluster, "after")
+    wait_for_orders(cluster, "before", "after")

@@ -232,7 +232,9 @@ def test_a_conversion_that_is_interrupted_at_any_step_loses_nothing(machines):
         first.lose_power_before(f"{COMMANDS}.growth:retire_database", "convert")
         writer.wait_for_write()
         assert first.store_in_use == "zookeeper"
-        assert "SQLite file is kept" in first.windlass("convert").stdout
+        warning = first.windlass("convert").stderr
+        assert f"can be read from {first.data_dir}/state.db.converted-" in warning
+        assert not (first.data_dir / "state.db").exists()
         writer.wait_for_write()
     writer.check(first.api)
     keeper.assert_untouched(first)

@@ -24,11 +24,13 @@ KNOWN = (
     Known("Small memory limits", "docker", r"security/limits/tiny-memory", r""),
     Known("Image pulls", "process", r"lifecycle/image/always-pulled", r""),
 )
+KUBELET_RACES = (Known("Lost exit code", "kubernetes", r"volumes/evicted/", r"failed: .*main\.ContainerStatusUnknown"),)
+"""Where the real node can differ from its own recording, but Windlass must not."""
 
 
 def explanation(runtime, scenario, difference):
     """Return the name of the known difference that this one is, or None."""
-    for one in KNOWN:
+    for one in (*KNOWN, *KUBELET_RACES):
         if (
             re.fullmatch(one.runtime, runtime)
             and re.match(one.scenario, scenario)

@@ -11,11 +11,14 @@ from tests.reference.node.real_node import MAX_PODS, real_node
 from tests.support.cluster import Cluster
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import private_network
+from windlass_runtime.linux.syscalls import default_signal_action
 
 KUBERNETES = "kubernetes"
 RUNTIMES = ("docker", "containerd", "process")
 RESOLV_CONF = "nameserver 192.0.2.53\nsearch node.test\noptions timeout:1\n"
 """The namespace has no route to this server."""
+SIGCANCEL = 32
+"""`make` starts programs with glibc's posix_spawn, which leaves this signal ignored. Containers would inherit that."""
 
 
 @contextmanager
@@ -24,6 +27,7 @@ def node(name, *, stock=False, max_pods=MAX_PODS):
 
     With `stock`, for benchmarks, the real node has none of the settings that shorten the scenarios.
     """
+    default_signal_action(SIGCANCEL)
     with private_network(), tempfile.TemporaryDirectory(prefix="node-") as temporary:
         directory = Path(temporary)
         resolv_conf = directory / "resolv.conf"

@@ -26,3 +26,15 @@ class TestContainerd(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConforma
     async def driver(self, containerd):
         async with started_driver(containerd) as driver:
             yield driver
+
+    async def test_stdout_outlasts_stderr_while_stdin_is_attached(self, driver):
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            config = self.container("read line; exec 2>&-; sleep 0.5; echo got $line; exit 5", stdin=True)
+            container_id = await self.run(driver, sandbox_id, config)
+            stream = await driver.attach(container_id, stdin=True)
+            try:
+                await stream.write(b"one\n")
+                assert (await self.read_all(stream))["stdout"] == b"got one\n"
+                assert await stream.wait() == 5
+            finally:
+                await stream.close()

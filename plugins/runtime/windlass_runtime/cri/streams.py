@@ -12,6 +12,7 @@ from windlass_runtime.cri import translate
 from windlass_runtime.cri.client import CallTimeoutError, CriClient
 from windlass_runtime.cri.execs import Command, Commands
 from windlass_runtime.cri.inventory import Inventory
+from windlass_runtime.cri.separate_input import SeparateInput
 from windlass_runtime.cri.spdy import SpdyConnection
 from windlass_runtime.read_ahead import ReadAhead, process_exists
 
@@ -144,6 +145,30 @@ class AttachStream(_Stream):
         self._connection.close()
 
 
+class SeparateInputStream(AttachStream):
+    """The streams of a container that has no terminal, and whose stdin outlives its clients."""
+
+    def __init__(
+        self, connection: SpdyConnection, inventory: Inventory, container: ContainerStatus, stdin: SeparateInput
+    ) -> None:
+        super().__init__(connection, inventory, container, tty=False, closes_stdin=False)
+        self._stdin = stdin
+        self._pid = container.pid
+
+    async def write(self, data: bytes) -> None:
+        """Write to stdin. Data is discarded after the process has exited; any other loss makes `wait` fail."""
+        try:
+            await self._stdin.write(data)
+        except (OSError, RuntimeDriverError):
+            if process_exists(self._pid):
+                self._connection.close()
+
+    async def close(self) -> None:
+        """Detach."""
+        self._stdin.close()
+        await super().close()
+
+
 class Streams:
     """Runs commands in a node's containers, and attaches to them. Every method raises RuntimeDriverError."""
 
@@ -200,9 +225,20 @@ class Streams:
         records = map(translate.record_of, await self._inventory.listed_containers(id=container_id))
         record = next(records, {})
         tty = bool(record.get("tty"))
+        stdin_once = bool(record.get("stdin_once"))
+        if stdin and not (tty or stdin_once):
+            output = await self._attach_streams(container_id, stdin=False, tty=False)
+            separate = SeparateInput(lambda: self._attach_stdin(container_id))
+            return SeparateInputStream(output, self._inventory, container, separate)
+        connection = await self._attach_streams(container_id, stdin=stdin, tty=tty)
+        # Without `stdin_once`, containerd would end the client's output together with its input.
+        return AttachStream(connection, self._inventory, container, tty=tty, closes_stdin=stdin and stdin_once)
+
+    async def _attach_streams(self, container_id: str, *, stdin: bool, tty: bool) -> SpdyConnection:
         streams = {"stdin": stdin, "stdout": True, "stderr": not tty, "tty": tty}
         response = await self._client.call("Attach", container_id=container_id, **streams)
-        connection = await _connect(response.url, stdin=stdin, tty=tty)
-        # Without `stdin_once`, containerd would end the client's output together with its input.
-        closes_stdin = stdin and bool(record.get("stdin_once"))
-        return AttachStream(connection, self._inventory, container, tty=tty, closes_stdin=closes_stdin)
+        return await _connect(response.url, stdin=stdin, tty=tty)
+
+    async def _attach_stdin(self, container_id: str) -> SpdyConnection:
+        response = await self._client.call("Attach", container_id=container_id, stdin=True)
+        return await SpdyConnection.open(response.url, ["error", "stdin"])

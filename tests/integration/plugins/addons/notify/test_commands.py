@@ -1,6 +1,7 @@
 """`windlass notify`, with the real Apprise, a mail server and a webhook."""
 
 import json
+from importlib import metadata
 
 import pytest
 
@@ -9,6 +10,7 @@ from tests.support.inboxes import MailServer, Webhook
 from tests.support.repository import ROOT
 from tests.support.terminal import on_terminal
 from windlass import ForbiddenError
+from windlass.plugin.loading.manager import GROUP
 from windlass_notify import plugin
 
 pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
@@ -17,6 +19,8 @@ pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
 @pytest.fixture(autouse=True)
 def installed(tmp_path, monkeypatch):
     """Give `windlass` the add-on's command, which the root distribution leaves out."""
+    if metadata.entry_points(group=GROUP, name="windlass-notify"):  # test_as_third_parties.py installs its wheel
+        return
     (tmp_path / "notify_command.py").write_text("from windlass_notify.plugin import register_commands\n")
     monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(tmp_path))
     monkeypatch.setattr(

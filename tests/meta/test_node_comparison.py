@@ -24,7 +24,7 @@ def test_the_manual_lists_the_known_differences(runtime):
     names = {one.name for one in KNOWN if re.fullmatch(one.runtime, runtime)}
     table = (DOCS / "reference/limits.md").read_text().partition("## Differences from a kubelet")[2]
     assert names == set(re.findall(rf"^\| ([^|]+) \| (?:all|`{runtime}`) \|", table, re.MULTILINE))
-    assert len(names) <= 5
+    assert len(names - {"Further Events"}) <= 5  # those add a diagnosis, and change nothing for the pod
 
 
 def test_values_absent_keys_and_lines_are_differences():

@@ -152,7 +152,7 @@ docs:
 	$(BIN)/python -m tests.meta.reference
 	$(BIN)/mkdocs build
 
-bench: setup-long setup-reference
+bench: setup-long setup-reference build/apps/root.tar build/apps/torch
 	$(BIN)/python bench/run.py
 
 # Keeps the versions that still fit. ARGS=--upgrade or ARGS='--upgrade-package NAME' moves them.

@@ -163,8 +163,7 @@ def compare(top, registry, image):
 
 def main():
     if not can(Ability.NODE) or not all(map(shutil.which, ("containerd", "ctr", "docker-registry", "busybox"))):
-        print("skipped: needs a node's privileges, containerd, docker-registry and a static busybox")
-        return
+        raise SystemExit("skipped: needs a node's privileges, containerd, docker-registry and a static busybox")
     with private_network(), tempfile.TemporaryDirectory() as top, docker_registry(Path(top, "registry")) as registry:
         for name in sys.argv[1:] or LAYER_MB:
             compare(top, registry, push_image(registry, name))

@@ -36,7 +36,8 @@ from windlass.testing.netns import private_network  # noqa: E402
 from windlass.testing.ports import free_port  # noqa: E402
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "7"))
-COMPOSE = os.environ.get("COMPOSE_BIN") or shutil.which("docker-compose")
+SEARCH_PATH = f"{ROOT}/build/reference/compose/bin{os.pathsep}{os.environ['PATH']}"
+COMPOSE = os.environ.get("COMPOSE_BIN") or shutil.which("docker-compose", path=SEARCH_PATH)
 ROOT_FILES = ROOT / "build/apps/root.tar"
 BASE_IMAGE = "python:bench"
 POLL_SECONDS = 0.02
@@ -162,8 +163,7 @@ def compare(top, runtime, daemon):
 
 def main():
     if not can(Ability.NODE) or not (COMPOSE and shutil.which("dockerd") and ROOT_FILES.exists()):
-        print("skipped: needs a node's privileges, dockerd, docker-compose and `make build/apps/root.tar`")
-        return
+        raise SystemExit("skipped: needs a node's privileges, dockerd, docker-compose and `make build/apps/root.tar`")
     for runtime in sys.argv[1:] or ("docker", "process"):
         with (
             private_network(),

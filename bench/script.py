@@ -127,8 +127,7 @@ def beside_docker(top):
 
 def main():
     if not can(Ability.NODE) or not ROOT_FILES.exists():
-        print("skipped: needs a node's privileges and `make build/apps/root.tar`")
-        return
+        raise SystemExit("skipped: needs a node's privileges and `make build/apps/root.tar`")
     rows = {
         "docker": (beside_docker, shutil.which("dockerd"), "dockerd"),
         "torch": (import_torch, TORCH_WHEELS.exists(), "`make build/apps/torch`"),

@@ -197,8 +197,7 @@ def main():
     parser.add_argument("--mebibytes", type=int, default=64, help="the size of a file")
     options = parser.parse_args()
     if not can(Ability.NODE):
-        print("skipped: needs a node's privileges")
-        return
+        raise SystemExit("skipped: needs a node's privileges")
     for kind in options.kinds:
         reason = lacking(kind)
         if reason:

@@ -91,8 +91,7 @@ def compare(net, root):
 
 def main():
     if not can(Ability.NODE) or not shutil.which("wg"):
-        print("skipped: needs a node's privileges and wg")
-        return
+        raise SystemExit("skipped: needs a node's privileges and wg")
     with (
         private_network(),
         tempfile.TemporaryDirectory() as top,

@@ -123,8 +123,7 @@ def start_all(root: Path, pythons: dict[str, Path], stack: ExitStack) -> dict[st
 def main() -> None:
     """Compare, where there is an nginx."""
     if NGINX is None:
-        print("needs nginx")
-        return
+        raise SystemExit("skipped: needs nginx")
     clean_up_on_sigterm()
     pythons = {name: Path(name, ".venv/bin/python").absolute() for name in sys.argv[1:]}
     with tempfile.TemporaryDirectory(prefix="windlass-bench-") as root, ExitStack() as stack:

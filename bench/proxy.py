@@ -185,8 +185,7 @@ def iptables(count: int) -> None:
 def main() -> int:
     """Enter a namespace of our own, then measure."""
     if not can(Ability.NODE) or shutil.which("nft") is None:
-        print("needs a node's privileges and nft")
-        return 0
+        raise SystemExit("skipped: needs a node's privileges and nft")
     if "--inside" not in sys.argv:
         return subprocess.run(["unshare", "--net", sys.executable, __file__, "--inside"], check=False).returncode
     for command in ("ip link set lo up", f"ip addr add {SERVER[0]}/32 dev lo", "ip route add default dev lo"):

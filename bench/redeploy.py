@@ -5,8 +5,8 @@ Both sides deploy the same Starlette application from the same base image, and a
 Windlass runs `windlass apply -f compose.yaml` without a Dockerfile. Its peer runs `docker compose up --build --detach`
 with a Dockerfile that installs the dependencies before it copies the code. The sides take turns, after a round that is
 not counted.
-Target: at most Compose's time. Needs root, dockerd, `make build/apps/root.tar`, and Compose on the PATH or in
-COMPOSE_BIN.
+Target: at most Compose's time. Needs root, dockerd, `make build/apps/root.tar`, and Compose: from
+`.ci/setup reference`, on the PATH or in COMPOSE_BIN.
 
 With a health check or a host name, a new pod is probed once a second, which adds up to a second.
 The published figures are medians of seven rounds without a health check, beside Docker 20.10's classic builder.
@@ -140,7 +140,13 @@ def compare(top, runtime, daemon):
     apply = [str(Path(sys.executable).with_name("windlass")), "apply", "-f", "compose.yaml"]
     sides = [
         make_side("Windlass", top / "ours", f'{{context: ., x-windlass: {{base: "{BASE_IMAGE}"}}}}', apply),
-        make_side("Compose", top / "theirs", ".", [COMPOSE, "up", "--build", "--detach"], Dockerfile=DOCKERFILE),
+        make_side(
+            "Compose",
+            top / "theirs",
+            ".",
+            [COMPOSE, "--project-name=peer", "up", "--build", "--detach"],
+            Dockerfile=DOCKERFILE,
+        ),
     ]
     seconds = {side.name: [] for side in sides}
     with running_cluster(top, runtime, environment) as cluster:

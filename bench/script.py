@@ -137,8 +137,7 @@ def main():
             sys.exit("usage: bench/script.py [docker] [torch]")
         measure, is_possible, need = rows[name]
         if not is_possible:
-            print(f"skipped {name}: needs {need}")
-            continue
+            raise SystemExit(f"skipped {name}: needs {need}")
         with private_network(), tempfile.TemporaryDirectory() as top:
             measure(Path(top))
 

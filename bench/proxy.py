@@ -159,6 +159,7 @@ async def nftables(count: int) -> None:
 
 def iptables(count: int) -> None:
     """Measure the peer: every kind of iptables-restore that there is."""
+    has_peer = False
     for command in ("iptables-nft-restore", "iptables-legacy-restore"):
         if shutil.which(command) is None:
             print(f"  {command} is not installed")
@@ -174,12 +175,16 @@ def iptables(count: int) -> None:
             continue
         except subprocess.TimeoutExpired:
             print(f"  {command}: not done after {PATIENCE} s", flush=True)
+            has_peer = True
             continue
+        has_peer = True
         name = f"{command}: full sync {full:.2f} s, one change {statistics.median(changes) * 1000:.1f} ms"
         print(f"  {name}", flush=True)
         show_handshakes(tables)
         for verb in ("-F", "-X"):
             subprocess.run([tables, "-t", "nat", verb], check=True)
+    if not has_peer:
+        raise SystemExit("nothing to compare with: install a working iptables")
 
 
 def main() -> int:

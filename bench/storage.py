@@ -192,17 +192,19 @@ def run(kind, root, options):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--kinds", nargs="+", choices=SERVICES, default=list(SERVICES))
+    parser.add_argument("--kinds", nargs="+", choices=SERVICES, help="default: all that the kernel supports")
     parser.add_argument("--claims", nargs="*", type=int, default=[10, 100])
     parser.add_argument("--mebibytes", type=int, default=64, help="the size of a file")
     options = parser.parse_args()
     if not can(Ability.NODE):
         raise SystemExit("skipped: needs a node's privileges")
-    for kind in options.kinds:
+    for kind in options.kinds or SERVICES:
         reason = lacking(kind)
-        if reason:
+        if reason and kind == "nfs" and not options.kinds:
             print(f"{kind}: skipped: {reason}")
             continue
+        if reason:
+            raise SystemExit(f"cannot measure {kind}: {reason}")
         with private_network(), tempfile.TemporaryDirectory() as top:
             run(kind, Path(top), options)
     print(f"load {os.getloadavg()[0]:.1f}")

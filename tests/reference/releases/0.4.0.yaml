@@ -37,7 +37,6 @@ suites:
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
   windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
-  WHOLE_COMMANDS: COMMANDS_OUTSIDE_CORE
   windlass_notify.courier: windlass_notify.target_worker
   WHOLE_COMMANDS: COMMANDS_OUTSIDE_CORE
   Courier: TargetWorker

@@ -20,7 +20,7 @@ from windlass_cluster.zookeeper.catching_up import Stage, stage_of
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import PORTS_PER_MEMBER, free_port, member_address, publish_roster
 from windlass_cluster.zookeeper.observation import NoQuorumError, locked, observe, probe, why_removed
-from windlass_cluster.zookeeper.plan import SERVING, Mode
+from windlass_cluster.zookeeper.plan import SERVING, Mode, View
 from windlass_cluster.zookeeper.roster import Member, State
 
 GRACE_SECONDS = 20
@@ -162,15 +162,25 @@ def end_member_if_spared(data_dir: DataDir, processes: ProcessTable, *, may_paus
     With `may_pause`, the only voter is stopped too.
     """
     member_dir = MemberDir(data_dir)
-    try:
-        with locked(member_dir) as (_, view):
-            own = member_dir.member
-            if view.keeps_quorum_without(own) or (may_pause and view.voters == {own.id}):
-                processes.end(ZOOKEEPER, GRACE_SECONDS)
-                return ""
-    except NoQuorumError:  # there is no quorum to lose
-        processes.end(ZOOKEEPER, GRACE_SECONDS)
-        return ""
+    deadline = time.monotonic() + QUORUM_SECONDS
+    while True:
+        try:
+            return _end_under_lock(member_dir, processes, may_pause=may_pause)
+        except NoQuorumError as error:
+            # Another machine may have just stopped the leader, and the election needs this member.
+            view = View(member_dir.roster, member_dir.roles, error.modes)
+        if not view.is_electing or time.monotonic() > deadline:  # there is no quorum to lose
+            processes.end(ZOOKEEPER, GRACE_SECONDS)
+            return ""
+        time.sleep(POLL_SECONDS)
+
+
+def _end_under_lock(member_dir: MemberDir, processes: ProcessTable, *, may_pause: bool) -> str:
+    with locked(member_dir) as (_, view):
+        own = member_dir.member
+        if view.keeps_quorum_without(own) or (may_pause and view.voters == {own.id}):
+            processes.end(ZOOKEEPER, GRACE_SECONDS)
+            return ""
     if view.voters == {own.id}:
         return "it is the only voter; `windlass restart zookeeper` restarts it, and pauses writes for a few seconds"
     down = ", ".join(member.name for member in view.roster.members if member.id in view.voters - view.serving)

@@ -11,7 +11,7 @@ from enum import Enum, auto
 from pathlib import Path
 
 from windlass.plugin.hostfs.files import read_or_empty
-from windlass_cluster.zookeeper.plan import Mode, View
+from windlass_cluster.zookeeper.plan import View
 from windlass_cluster.zookeeper.roster import Member
 
 MIN_SECONDS = 60
@@ -54,9 +54,7 @@ class CopyLimit:
 
     def raise_if_missed(self, view: View, now: float) -> bool:
         """Double the limit if a majority has run for that long without serving. Return whether the JVM must restart."""
-        waiting = [voter for voter in view.voters if view.modes.get(voter) is Mode.NO_QUORUM]
-        has_majority = len(waiting) > max(len(view.voters) // 2, 1)  # a single voter copies nothing
-        if view.serving or not has_majority:
+        if not view.is_electing:
             self._stalled_since = None
             return False
         if self._stalled_since is None:

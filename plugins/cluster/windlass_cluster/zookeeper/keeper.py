@@ -44,6 +44,7 @@ class Keeper:
         self._jvm: subprocess.Popen[bytes] | None = None
         self._silence = Silence()
         self._copy_limit = CopyLimit()
+        self._no_quorum_since: float | None = None
         self._responses = 0
         self._modes: dict[str, str] = {}
 
@@ -99,13 +100,18 @@ class Keeper:
         if reason:
             write_private(member_dir.removed, reason.encode())
             return
-        if self._copy_limit.raise_if_missed(view, time.monotonic()):
+        now = time.monotonic()
+        if view.serving:
+            self._no_quorum_since = None
+        elif self._no_quorum_since is None:
+            self._no_quorum_since = now
+        if self._copy_limit.raise_if_missed(view, now):
             log.warning("election_timed_out", next_limit_seconds=self._copy_limit.seconds)
             self._stop()
             return
         is_stopped = False
         if not member_dir.has_current_certificates:
-            is_stopped = self._stop_for_certificates(view)
+            is_stopped = self._stop_for_certificates(view, now)
         # Also with outdated certificates: the quorum may be able to spare a member only once a dead one is removed.
         if not is_stopped and view.modes[own.id] is Mode.LEADER and (next_roles(view) or next_roster(view)):
             beat()
@@ -114,12 +120,15 @@ class Keeper:
                 log.info("ensemble_reconciled", changed=changed)
         self._record(view)
 
-    def _stop_for_certificates(self, view: View) -> bool:
+    def _stop_for_certificates(self, view: View, now: float) -> bool:
         """Stop the JVM if the quorum allows it or waiting cannot help, and return whether it did. `run` restarts it."""
         own = self._member_dir.member
-        if not view.serving or view.voters == {own.id} or self._is_about_to_expire():
+        is_stuck = self._no_quorum_since is not None and now - self._no_quorum_since >= self._copy_limit.seconds
+        if is_stuck or view.voters == {own.id} or self._is_about_to_expire():
             self._stop()
             return True
+        if not view.serving:  # the leader may have just stopped for the same reason, and the election needs this member
+            return False
         with locked(self._member_dir) as (_, current):
             if current.keeps_quorum_without(own):
                 self._stop()

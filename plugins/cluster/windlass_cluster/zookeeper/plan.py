@@ -48,6 +48,12 @@ class View:
         return waiting & self.voters if self.serving else set()
 
     @property
+    def is_electing(self) -> bool:
+        """Whether a majority of several voters runs, but does not serve yet."""
+        waiting = [voter for voter in self.voters if self.modes.get(voter) is Mode.NO_QUORUM]
+        return not self.serving and len(waiting) >= max(majority(self.voters), 2)
+
+    @property
     def leader(self) -> Member | None:
         """The leader, if this machine reaches it."""
         return next((member for member in self.roster.members if self.modes[member.id] is Mode.LEADER), None)

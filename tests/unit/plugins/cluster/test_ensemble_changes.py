@@ -14,6 +14,7 @@ from windlass.errors import StoreUnavailableError, WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import rotate_ca
 from windlass_cluster.doctor import ensemble as ensemble_status
+from windlass_cluster.lifecycle import zookeeper as member_lifecycle
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.rotation import preflight
 from windlass_cluster.rotation.machines import Machine
@@ -25,6 +26,8 @@ from windlass_cluster.zookeeper.plan import Mode, View
 from windlass_cluster.zookeeper.roster import Member, Role, Roster, State, parse_roles
 
 CLUSTER = Cluster("zookeeper", "hollow", 6443, "m1", "127.0.0.1", "")
+ELECTING = {1: Mode.NO_QUORUM, 2: Mode.NO_QUORUM, 3: Mode.UNREACHABLE}
+CUT_OFF = {1: Mode.NO_QUORUM, 2: Mode.UNREACHABLE, 3: Mode.UNREACHABLE}
 
 
 class Ensemble:
@@ -73,10 +76,10 @@ def ensemble(tmp_path, monkeypatch):
     fake = Ensemble(MemberDir(data_dir))
     for module in (keeper, preflight, ensemble_status):
         monkeypatch.setattr(module, "observe", fake.view)
-    for module in (keeper, membership):
+    for module in (keeper, membership, member_lifecycle):
         monkeypatch.setattr(module, "locked", fake.locked)
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=count(0, 10).__next__, sleep=lambda _: None))
     monkeypatch.setattr(keeper, "beat", lambda: None)
-    monkeypatch.setattr(membership, "time", SimpleNamespace(monotonic=count(0, 10).__next__, sleep=lambda _: None))
     return fake
 
 
@@ -86,16 +89,66 @@ def status_of(ensemble):
     return report
 
 
-def test_the_leader_completes_a_removal_while_it_waits_to_load_new_certificates(ensemble, monkeypatch):
+@pytest.fixture
+def stopped_with(ensemble, monkeypatch):
+    """Outdate the JVM's certificates, and return the roles at each time that a keeper stops it."""
+    roles = []
+    for path, content in ensemble.member_dir.key_stores().items():
+        path.write_bytes(content + b"\n")  # what the JVM has loaded: valid, but not current
+    monkeypatch.setattr(keeper.Keeper, "_stop", lambda _: roles.append(ensemble.roles))
+    return roles
+
+
+def test_new_certificates_do_not_interrupt_an_election(ensemble, stopped_with):
+    own = keeper.Keeper(ensemble.member_dir)
+    ensemble.down = {3}
+    for _ in range(4):  # the times of separate elections do not add up
+        ensemble.next_modes = repeat(ELECTING, 3)
+        for _ in range(4):
+            own._check()
+    assert stopped_with == []
+    ensemble.down = set()
+    own._check()
+    assert len(stopped_with) == 1
+
+
+@pytest.mark.parametrize("modes", [ELECTING, CUT_OFF])
+def test_new_certificates_are_loaded_after_a_minute_without_a_quorum(ensemble, stopped_with, modes):
+    own = keeper.Keeper(ensemble.member_dir)
+    ensemble.next_modes = repeat(modes)
+    for _ in range(6):
+        own._check()
+    assert stopped_with == []
+    own._check()
+    assert len(stopped_with) == 1
+
+
+@pytest.mark.parametrize(
+    ("probes", "reason"),
+    [([ELECTING], "the quorum needs it while m3 does not serve"), ([ELECTING] * 3, ""), ([CUT_OFF], "")],
+    ids=["election", "stuck election", "cut off"],
+)
+def test_a_restart_waits_for_an_election_that_can_succeed(ensemble, probes, reason):
+    remaining = list(probes)
+
+    def fail_without_quorum():
+        if remaining:
+            raise NoQuorumError(ensemble.roster.members, remaining.pop())
+
+    ensemble.down = {3}
+    ensemble.before_session = fail_without_quorum
+    ended = []
+    processes = SimpleNamespace(end=lambda name, _grace: ended.append(name))
+    assert member_lifecycle.end_member_if_spared(ensemble.member_dir.data_dir, processes, may_pause=True) == reason
+    assert ended == ([] if reason else ["zookeeper"])
+
+
+def test_the_leader_completes_a_removal_while_it_waits_to_load_new_certificates(ensemble, stopped_with):
     ensemble.down = {3}
     ensemble.mark(3, State.LEAVING)
     removal, quorum = status_of(ensemble).document["warnings"]
     assert removal == "the removal of m3 is unfinished; run `windlass remove m3` again"
     assert quorum.startswith("the cluster tolerates no further failure")
-    stopped_with = []
-    for path, content in ensemble.member_dir.key_stores().items():
-        path.write_bytes(content + b"\n")  # what the JVM has loaded: valid, but not current
-    monkeypatch.setattr(keeper.Keeper, "_stop", lambda _: stopped_with.append(ensemble.roles))
     assert not ensemble.member_dir.has_current_certificates
     for _ in range(2):
         keeper.Keeper(ensemble.member_dir)._check()

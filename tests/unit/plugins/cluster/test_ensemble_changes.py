@@ -143,6 +143,18 @@ def test_a_restart_waits_for_an_election_that_can_succeed(ensemble, probes, reas
     assert ended == ([] if reason else ["zookeeper"])
 
 
+@pytest.mark.parametrize(
+    ("voters", "may_pause", "is_stopped"), [((1, 2, 3), False, True), ((1,), False, False), ((1,), True, True)]
+)
+def test_a_restart_stops_the_only_voter_only_on_request(ensemble, voters, may_pause, is_stopped):
+    ensemble.roles = dict.fromkeys(voters, Role.VOTER)
+    ended = []
+    processes = SimpleNamespace(end=lambda name, _grace: ended.append(name))
+    reason = member_lifecycle.end_member_if_spared(ensemble.member_dir.data_dir, processes, may_pause=may_pause)
+    assert bool(ended) == is_stopped
+    assert reason.startswith("it is the only voter") != is_stopped
+
+
 def test_the_leader_completes_a_removal_while_it_waits_to_load_new_certificates(ensemble, stopped_with):
     ensemble.down = {3}
     ensemble.mark(3, State.LEAVING)

@@ -6,7 +6,6 @@ outlive their keys. A file is usually edited in place, so the names of its keys 
 
 import json
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -45,8 +44,11 @@ def note_config_changes(known: LocalCluster | None, cluster: LocalCluster, data_
         if previous is not None:
             _warn_about_keys(previous, current, known, cluster)
             _warn_about_labels(previous, current)
-    with suppress(OSError):  # a full disk must not prevent a restart
-        write_atomically(data_dir.run / RECORD, json.dumps(asdict(current)))
+    record = data_dir.run / RECORD
+    try:
+        write_atomically(record, json.dumps(asdict(current)))
+    except OSError as error:  # a full disk must not prevent a restart
+        warn(f"cannot write {record}: {error.strerror}; the next start may not report keys that you remove")
 
 
 def _warn_about_keys(previous: Outline, current: Outline, known: LocalCluster, cluster: LocalCluster) -> None:

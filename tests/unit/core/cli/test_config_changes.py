@@ -51,6 +51,12 @@ def test_a_lost_file_and_a_damaged_record_do_not_prevent_the_start(start, tmp_pa
     assert start("b.toml", "") == ""
 
 
+def test_a_record_that_cannot_be_written_is_reported(start, tmp_path):
+    record = tmp_path / "run" / RECORD
+    record.mkdir()
+    assert f"cannot write {record}: Is a directory;" in start("a.toml", AUDIT)
+
+
 @pytest.mark.parametrize("name", ["a.toml", "b.toml"])
 def test_remembered_options_are_reported_as_kept(start, name):
     start("a.toml", "\n".join(f"hostagent.{option} = 1" for option in CLUSTER_CHOICES))

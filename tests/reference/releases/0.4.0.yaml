@@ -53,6 +53,13 @@ moved:
   windlass_cluster.zookeeper.reconfiguration: windlass.store.zookeeper.reconfiguration
   # A withdrawn limit on the lines of source code, which would end the test before it follows the guide.
   " <= MAX_LINES": ""
+transcripts:
+  # `restore` prints its plan on standard error.
+  backup.md:
+    restored the keys and 195 objects: "plan:\n  bring back secrets: default/db\nrestored the keys and 195 objects"
+  # A node has a further built-in CSI driver.
+  csi.md:
+    loop.windlass.dev,nas.example.com: loop.windlass.dev,nas.example.com,remote.windlass.dev
 differences:
   - class: corrected wrong result
     reason: >-
@@ -124,12 +131,6 @@ differences:
     tests:
       e2e/test_guides_operations.py::test_a_lost_cluster_is_restored:
         "or restore with --take-over"
-  - class: corrected wrong result
-    reason: >-
-      `restore` did not report what it changes. It now prints its plan on standard error, which the transcript includes.
-    tests:
-      e2e/test_disasters.py::test_a_backup_undoes_a_mistake:
-        "bring back secrets: default/db"
   - class: the test uses a private name
     reason: >-
       It replaces `subprocess.run` to simulate the fixed deadline of a node's cleanup. `down` now waits while there is progress.

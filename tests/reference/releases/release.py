@@ -1,7 +1,7 @@
 """Read the description of a release."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
@@ -39,6 +39,7 @@ class Release:
     variables: dict[str, str]
     moved: dict[str, str]
     differences: list[Difference]
+    transcripts: dict[str, dict[str, str]] = field(default_factory=dict)
 
     def files_in(self, tests: Path) -> dict[str, str]:
         """Return the suite of each file, by its path below the release's folder `tests`."""
@@ -71,5 +72,11 @@ def _load(path: Path) -> Release:
         for test, error in entry["tests"].items()
     ]
     return Release(
-        path.stem, given["commit"], given["suites"], given.get("variables", {}), given.get("moved", {}), differences
+        path.stem,
+        given["commit"],
+        given["suites"],
+        given.get("variables", {}),
+        given.get("moved", {}),
+        differences,
+        given.get("transcripts", {}),
     )

@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from tests.reference.releases import recorder
@@ -36,6 +36,17 @@ def check_out(release: Release, checkout: Path) -> None:
             text = text.replace(former, current)
         if text != original:
             path.write_text(text)
+    for page, replacements in release.transcripts.items():
+        _update_transcripts(checkout / "docs" / page, replacements)
+
+
+def _update_transcripts(page: Path, replacements: Mapping[str, str]) -> None:
+    text = page.read_text()
+    for former, current in replacements.items():
+        if text.count(former) != 1:
+            raise ValueError(f"{page.name} must contain {former!r} exactly once")
+        text = text.replace(former, current)
+    page.write_text(text)
 
 
 def run_tests(release: Release, checkout: Path, targets: Sequence[str], jobs: int, log: Path) -> int:

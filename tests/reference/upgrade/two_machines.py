@@ -37,6 +37,7 @@ class Machine:
             "DOCKER_HOST": f"unix://{self.home}/no-docker",
             "WINDLASS_DATA_DIR": str(host.data_dir),
             "WINDLASS_LOG_ROOT": os.environ["WINDLASS_LOG_ROOT"],
+            "WINDLASS_DISK_WARNING": "0",  # or `status` would depend on the free space of this machine
         }
 
     def __call__(self, script, exit_code=0):

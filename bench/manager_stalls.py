@@ -28,6 +28,8 @@ CORE = "/api/v1/namespaces/large"
 APPS = "/apis/apps/v1/namespaces/large"
 MERGE = "application/merge-patch+json"
 NO_GRACE = {"terminationGracePeriodSeconds": 0}
+"""For the pods that a row deletes. No agent would confirm that they have stopped."""
+ROW_TIMEOUT_SECONDS = 1200
 
 
 async def send(plane, method, path, body=b""):
@@ -60,7 +62,7 @@ async def distinct(plane, size):
 
 async def deployments(plane, size):
     """Deployments of 5 with anti-affinity"""
-    await rows.deployments(plane, "small", size)
+    await rows.deployments(plane, "small", size, **NO_GRACE)
 
 
 async def scale_up(plane, size):
@@ -182,7 +184,7 @@ async def measure(plane, size):
     await take_figures(plane.processes[1])
     print(f"\n| Size {size:,} | ms | Without garbage collection |\n|---|--:|--:|")
     for row in ROWS:
-        await row(plane, size)
+        await asyncio.wait_for(row(plane, size), ROW_TIMEOUT_SECONDS)
         await plane.settle()
         longest, without_gc = await take_figures(plane.processes[1])
         print(f"| {row.__doc__} | {longest * 1000:.0f} | {without_gc * 1000:.0f} |", flush=True)

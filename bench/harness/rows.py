@@ -105,11 +105,12 @@ async def bind_distinct(plane, namespace, size):
     return await _bind(plane, f"{namespace}-distinct", [objects.pod(f"pod-{n}", n, f"app-{n}") for n in range(size)])
 
 
-async def deployments(plane, namespace, size):
+async def deployments(plane, namespace, size, **spec):
     """Deployments of 5 with anti-affinity until bound, pods/s"""
     namespace = f"{namespace}-apps"
     await plane.create_namespace(namespace)
-    apps = [objects.deployment(f"app-{n}", n, 5, affinity=objects.one_per_node(f"app-{n}")) for n in range(size // 5)]
+    names = [f"app-{n}" for n in range(size // 5)]
+    apps = [objects.deployment(name, n, 5, affinity=objects.one_per_node(name), **spec) for n, name in enumerate(names)]
     requests = [plane.request("POST", _deployments(namespace), app) for app in apps]
     return await plane.binding_rate(namespace, 5 * len(apps), requests)
 

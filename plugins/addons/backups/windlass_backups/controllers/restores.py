@@ -53,7 +53,7 @@ FINAL_REASONS = ("BackupFailed", "BlockVolume", "ClaimTooSmall", "VolumeFull")
 """Another attempt would fail in the same way."""
 PLACEMENT_REASONS = ("NodeFull", "NodeLost", "NodeUnsupported", "ProvisioningFailed")
 """Another attempt needs another node."""
-ROUTINE_REASONS = ("WaitingForConsumer", "WaitingForVolume", "WaitingForMount")
+ROUTINE_REASONS = ("WaitingForConsumer", "WaitingForVolume", "WaitingForMount", "WaitingForRepository")
 LASTING_REASONS = ("WaitingForConsumer", "BackupNotFound")
 """These may last for months, and an event ends them."""
 INHERITED_FIELDS = ("resources", "volumeAttributesClassName")

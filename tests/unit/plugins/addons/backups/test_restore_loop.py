@@ -81,6 +81,15 @@ async def test_restore_is_assigned_only_if_nothing_is_in_the_way(caches, loop, c
     assert caches.state("task") == state
 
 
+@pytest.mark.parametrize(("reason", "event_type"), [("WaitingForRepository", "Normal"), ("NoRepository", "Warning")])
+async def test_opening_the_repository_is_no_warning(caches, loop, reason, event_type):
+    events = []
+    caches.cluster.recorder.event = lambda _claim, *fields: events.append(fields)
+    add_restore(caches, phase="Pending", reason=reason, message="text")
+    await caches.sync(loop, KEY)
+    assert events == [(event_type, reason, "text")]
+
+
 async def test_restore_waits_for_a_consumer_then_for_its_volume_and_then_gets_a_holder(caches, loop):
     caches.add_claim("copy", dataSourceRef=SOURCE)
     add_restore(caches, reason="WaitingForConsumer", message="")

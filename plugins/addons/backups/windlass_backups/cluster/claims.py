@@ -5,10 +5,11 @@ from collections.abc import Collection, Iterable, Iterator
 from datetime import datetime
 
 from windlass import Obj, ObjView
-from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
+from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES
 from windlass.objects import annotations_of, int_value, is_being_deleted
 from windlass.plugin.interfaces.stored_objects import StoredObjects
-from windlass_backups.builtin_objects import has_ended, is_short_lived
+from windlass_backups.builtin_objects import is_short_lived
+from windlass_backups.cluster.consumers import used_claims
 from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.moves.model import OLD_COPY, locked_claims
@@ -30,7 +31,6 @@ from windlass_kinds.objects.volumes import (
     PROVISIONED_BY,
     SELECTED_NODE,
     claim_ref,
-    claims_of,
     fits_node,
     is_remote,
     node_terms,
@@ -65,8 +65,7 @@ def replace_volumes(
     chosen, warnings = _last_good_backups(objects, stored, now)
     latest = {key: choice.backup for key, choice in chosen.items()}
     nodes = objects.of(NODES)
-    pods = [pod for pod in objects.of(PODS) if not has_ended(pod)]  # the others never mount their claims again
-    used = {(pod["metadata"]["namespace"], name) for pod in pods for name, _ in claims_of(pod)}
+    used = used_claims(objects)
     _add_missing_claims(objects, latest)
     replaced = set()
     for claim in objects.of(PERSISTENTVOLUMECLAIMS):

@@ -21,6 +21,7 @@ from windlass.apis.resources import (
     PERSISTENTVOLUMES,
     PODS,
     SERVICES,
+    STATEFULSETS,
     STORAGECLASSES,
 )
 from windlass.clock import parse_rfc3339
@@ -125,6 +126,37 @@ def test_the_claim_of_a_finished_pod_does_not_wait_for_that_pod(objects):
     objects.put(PODS, build_pod(metadata=named("run"), spec={"volumes": volumes}, status={"phase": "Succeeded"}))
     claims, _, _ = edit(objects, backup("results"))
     assert claims["results"]["metadata"]["annotations"][RESTORE_NOW] == "true"
+
+
+def terminating(name, kind):
+    owner = {"controller": True, "kind": kind, "name": name.partition("-")[0]}
+    return named(name, deletionTimestamp=MADE, ownerReferences=[owner])
+
+
+@pytest.mark.parametrize(
+    ("metadata", "waits"),
+    [
+        pytest.param(named("backup-1", labels={TEMPORARY: "true"}), False, id="holder of a backup"),
+        pytest.param(named("single", deletionTimestamp=MADE), False, id="deleted"),
+        pytest.param(terminating("db-1", "ReplicaSet"), False, id="ReplicaSet scaled down"),
+        pytest.param(terminating("db-0", "StatefulSet"), True, id="StatefulSet replaces it"),
+        pytest.param(terminating("db-2", "StatefulSet"), False, id="StatefulSet scaled down"),
+        pytest.param(terminating("shifted-4", "StatefulSet"), False, id="below the first ordinal"),
+        pytest.param(terminating("shifted-5", "StatefulSet"), True, id="first ordinal"),
+        pytest.param(terminating("gone-0", "StatefulSet"), False, id="StatefulSet deleted"),
+        pytest.param(terminating("leaving-0", "StatefulSet"), False, id="StatefulSet being deleted"),
+    ],
+)
+def test_a_claim_waits_only_for_a_pod_that_comes_back(objects, metadata, waits):
+    objects.put(STATEFULSETS, {"metadata": named("db"), "spec": {"replicas": 2}})
+    objects.put(STATEFULSETS, {"metadata": named("shifted"), "spec": {"replicas": 1, "ordinals": {"start": 5}}})
+    objects.put(STATEFULSETS, {"metadata": named("leaving", deletionTimestamp=MADE), "spec": {"replicas": 1}})
+    add_claim(objects, "data")
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    objects.put(PODS, build_pod(metadata=metadata, spec={"volumes": volumes}))
+    replace_volumes(objects, [backup("data")], parse_rfc3339(LATER))
+    (claim,) = objects.of(PERSISTENTVOLUMECLAIMS)
+    assert (RESTORE_NOW not in claim["metadata"]["annotations"]) is waits
 
 
 @pytest.mark.parametrize("is_drill", [True, False])

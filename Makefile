@@ -153,6 +153,7 @@ docs:
 	$(BIN)/mkdocs build
 
 bench: setup-long setup-reference build/apps/root.tar build/apps/torch
+	@.ci/setup bench
 	$(BIN)/python bench/run.py
 
 # Keeps the versions that still fit. ARGS=--upgrade or ARGS='--upgrade-package NAME' moves them.

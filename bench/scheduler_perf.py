@@ -22,6 +22,7 @@ from windlass.gc_tuning import DAEMON_THRESHOLDS
 from windlass_scheduler.framework.loop import Scheduler
 from windlass_scheduler.registrations import REGISTRATIONS
 
+SET_UP_SECONDS = 600
 STUCK_SECONDS = 60
 Objects = list[Obj]
 Index = Callable[[Obj], list[str]]
@@ -65,6 +66,9 @@ class Informer:
             handler("ADDED", None, obj)
         return lambda: self.handlers.remove(handler)
 
+    async def subscribe(self, handler: Callable[..., None]) -> Callable[[], None]:
+        return self.on_event(handler, replay=True)
+
     def put(self, obj: Obj) -> None:
         key = (obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
         old = self.objects.get(key)
@@ -103,14 +107,14 @@ class Api:
     def informer(self, resource: Any) -> Informer:
         return self.informers[resource]
 
-    async def bind(self, namespace: str, name: str, node_name: str, _uid: str = "") -> None:
+    async def bind(self, namespace: str, name: str, node_name: str, *_: Any) -> None:
         pods = self.informers[PODS]
         pod = pods.objects[namespace, name]
         pods.put({**pod, "spec": {**pod["spec"], "nodeName": node_name}})
         self.bound += name.startswith(MEASURED)
         self.progress.set()
 
-    async def bind_all(self, bindings: Sequence[tuple[str, str, str, str]]) -> list[None]:
+    async def bind_all(self, bindings: Sequence[tuple[Any, ...]]) -> list[None]:
         for binding in bindings:
             await self.bind(*binding)
         return [None] * len(bindings)
@@ -160,10 +164,11 @@ async def run(workload: Workload, registrations: Sequence[Any] = REGISTRATIONS) 
     workload.set_up(api)
     workload.start(api)
     scheduler = TimedScheduler(api, api, api, clock=SystemClock(), registrations=registrations, config={})  # type: ignore[arg-type]
-    task = asyncio.create_task(scheduler.run())
-    try:
-        while scheduler.table.node_count < workload.nodes or has_work(scheduler):
-            await asyncio.sleep(0.05)
+    async with asyncio.TaskGroup() as tasks:  # so that a crash of the scheduler ends the benchmark
+        task = tasks.create_task(scheduler.run())
+        async with asyncio.timeout(SET_UP_SECONDS):
+            while scheduler.table.node_count < workload.nodes or has_work(scheduler):
+                await asyncio.sleep(0.05)
         scheduler.spent = 0.0
         start = time.perf_counter()
         for index in workload.measure(api):
@@ -172,10 +177,8 @@ async def run(workload: Workload, registrations: Sequence[Any] = REGISTRATIONS) 
         while api.bound < workload.measured:
             api.progress.clear()
             await asyncio.wait_for(api.progress.wait(), STUCK_SECONDS)
-        return workload.measured / scheduler.spent, workload.measured / (time.perf_counter() - start)
-    finally:
         task.cancel()
-        await asyncio.wait({task})
+        return workload.measured / scheduler.spent, workload.measured / (time.perf_counter() - start)
 
 
 def rate_of(workload: Workload, registrations: Sequence[Any] = REGISTRATIONS) -> float:

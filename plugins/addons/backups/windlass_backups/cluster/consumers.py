@@ -35,4 +35,4 @@ def _is_wanted_by_stateful_set(objects: StoredObjects, pod: ObjView) -> bool:
     spec = stateful_set["spec"]
     start = spec.get("ordinals", {}).get("start", 0)
     ordinal = pod["metadata"]["name"].rpartition("-")[2]
-    return ordinal.isdecimal() and start <= int(ordinal) < start + spec["replicas"]
+    return ordinal.isdecimal() and int(ordinal) in range(start, start + spec["replicas"])

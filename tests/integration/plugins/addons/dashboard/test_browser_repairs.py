@@ -215,6 +215,53 @@ def test_roll_back(page, cluster, kind):
     assert cluster.get(resource, "web", namespace)["spec"]["template"] == templates[0]
 
 
+def behind_gate(cluster, namespace, annotations):
+    """Roll out `web:1`, and then hold back `web:2`. Return the first template."""
+    volumes = [{"name": "settings", "hostPath": {"path": "/srv/settings"}}]
+    cluster.apply(deployment(namespace, replicas=0, image="web:1", volumes=volumes))
+    template = settled(cluster, namespace)["spec"]["template"]
+    changed = deployment(namespace, replicas=0, image="web:2", volumes=volumes)
+    changed["metadata"]["annotations"] = {"windlass.dev/gate": "2", **annotations}
+    cluster.apply(changed)
+    settled(cluster, namespace)
+    return template
+
+
+def test_a_rollback_drops_a_blocked_change_and_names_host_paths(page, cluster, namespace):
+    template = behind_gate(cluster, namespace, {"windlass.dev/gate-failed": "migrate exited with 1"})
+    visit(page, f"r/deployments.apps/{namespace}/web?tab=revisions")
+    button(page, "Roll back to revision 1").click()
+    dialog = page.get_by_role("dialog")
+    expect(dialog.locator(".added")).to_have_text([re.compile("web:1")])
+    expect(dialog).to_contain_text("Files on the node are not rolled back: /srv/settings")
+    confirm(page, "Roll back")
+    expect(page.get_by_label("Revisions").locator("li")).to_have_text([re.compile("Revision 1.*Current")])
+    stored = cluster.get("deployments", "web", namespace)
+    assert stored["spec"]["template"] == template
+    assert [key for key in stored["metadata"]["annotations"] if "gate" in key] == []
+
+
+def test_a_restart_behind_a_failed_gate_is_rejected(page, cluster, namespace):
+    behind_gate(cluster, namespace, {"windlass.dev/gate-failed": "migrate exited with 1"})
+    visit(page, f"r/deployments.apps/{namespace}/web")
+    button(page, "Restart").click()
+    dialog = page.get_by_role("dialog")
+    expect(dialog).to_contain_text("cannot be rolled out: migrate exited with 1")
+    button(dialog, "Restart").click()
+    expect(dialog.get_by_role("status")).to_contain_text("roll back under Revisions")
+    assert "annotations" not in cluster.get("deployments", "web", namespace)["spec"]["template"]["metadata"]
+
+
+def test_a_restart_behind_a_closed_gate_reports_that_it_waits(page, cluster, namespace):
+    behind_gate(cluster, namespace, {"windlass.dev/gate-waiting": "migrate is running"})
+    visit(page, f"r/deployments.apps/{namespace}/web")
+    button(page, "Restart").click()
+    expect(page.get_by_role("dialog")).to_contain_text("The restart waits with its last change: migrate is running")
+    confirm(page, "Restart")
+    template = cluster.get("deployments", "web", namespace)["spec"]["template"]
+    assert "kubectl.kubernetes.io/restartedAt" in template["metadata"]["annotations"]
+
+
 def test_a_file_applies_again_after_changes_in_the_dashboard(page, cluster, namespace):
     def submit(image):
         visit(page, f"submit?image={image}")

@@ -74,7 +74,13 @@ function buttons(scope, project, service) {
     h("a", { href: `${location.hash.split("?")[0]}?${logs}` }, "Logs"));
 }
 
-function confirm(verb, { name, namespace, key }, service) {
+/** Name the services that a project's restart leaves out: stopped ones, Jobs, and those whose update is blocked. */
+function notRestarted(services) {
+  const names = services.filter(({ actions }) => !actions.Restart).map(({ name }) => name);
+  return names.length > 0 && h("p", `Not restarted: ${names.join(", ")}. “windlass compose restart” includes them.`);
+}
+
+function confirm(verb, { name, namespace, key, services }, service) {
   const run = async () => {
     // The patches depend on the workloads, which may have changed while the dialog was open.
     const projects = await request(PATH, { query: { namespace } });
@@ -87,7 +93,8 @@ function confirm(verb, { name, namespace, key }, service) {
     }
   };
   const title = service ? `${verb} service ${service.name}?` : `${verb} project ${name}?`;
-  confirmAction({ title, body: h("p", EFFECTS[verb]), verb, run });
+  const body = [h("p", EFFECTS[verb]), verb === "Restart" && !service && notRestarted(services)];
+  confirmAction({ title, body, verb, run });
 }
 
 function logsPage(scope, namespace, project, service) {

@@ -1,6 +1,7 @@
 // The revisions of a workload's pod template, and going back to one, as `kubectl rollout history` and `undo` do.
 
 import { request } from "./api.js";
+import { NO_GATE } from "./gates.js";
 import { isOwnedBy } from "./relations.js";
 import { pathOf, resourceOf } from "./resources.js";
 
@@ -39,10 +40,19 @@ function templateOf(object) {
   return { metadata: { ...metadata, labels }, ...template };
 }
 
-/** Make a revision's template the current one. Throws ApiError. */
+/** Return the host paths that a revision mounts. It does not have their contents. */
+export function hostPathsOf({ template }) {
+  const paths = (template.spec?.volumes ?? []).map(({ hostPath }) => hostPath?.path).filter(Boolean);
+  return [...new Set(paths)].sort();
+}
+
+/**
+ * Make a revision's template the current one, and remove a gate, which was meant for the template that is replaced.
+ * Throws ApiError.
+ */
 export function rollBack(workload, { template, cause }) {
   const body = {
-    metadata: { uid: workload.metadata.uid, annotations: { [CHANGE_CAUSE]: cause ?? null } },
+    metadata: { uid: workload.metadata.uid, annotations: { ...NO_GATE, [CHANGE_CAUSE]: cause ?? null } },
     spec: { template: { ...template, $patch: "replace" } },
   };
   return request(pathOf(resourceOf(workload), workload.metadata), { method: "PATCH", type: STRATEGIC_PATCH, body });

@@ -4,6 +4,7 @@ import { objectHref } from "../app/router.js";
 import { MERGE_PATCH, request } from "../cluster/api.js";
 import { runNow } from "../cluster/cronjobs.js";
 import { drain, evictionPlan, setUnschedulable } from "../cluster/drain.js";
+import { closedGate } from "../cluster/gates.js";
 import { pathOf } from "../cluster/resources.js";
 import { cancelRun, endOf, isCancelled, isRun } from "../cluster/runs.js";
 import { h } from "../lib/dom.js";
@@ -49,9 +50,19 @@ function scale({ served, object }) {
 }
 
 function restart({ served, object }) {
+  const gate = closedGate(object);
+  if (gate?.hasFailed) {
+    return {
+      body: callout("bad", `Its last change cannot be rolled out: ${gate.reason}`),
+      run: () => Promise.reject(new Error("Fix that and apply it again, or roll back under Revisions. Then restart.")),
+    };
+  }
   const annotations = { "kubectl.kubernetes.io/restartedAt": new Date().toISOString() };
   return {
-    body: h("p", "All of its pods are replaced, according to its update strategy."),
+    body: [
+      h("p", "All of its pods are replaced, according to its update strategy."),
+      gate && callout("busy", `The restart waits with its last change: ${gate.reason}`),
+    ],
     run: () => patch(pathOf(served, object.metadata), { spec: { template: { metadata: { annotations } } } }),
   };
 }

@@ -1,13 +1,14 @@
 // The tab with a workload's revisions: their list, the diff of any two, and rolling back.
 
 import { objectHref, remember } from "../../app/router.js";
+import { closedGate } from "../../cluster/gates.js";
 import { imagesOf, watchSelected } from "../../cluster/relations.js";
 import { resourceOf } from "../../cluster/resources.js";
-import { REVISION_RESOURCES, revisionsOf, rollBack } from "../../cluster/revisions.js";
+import { REVISION_RESOURCES, hostPathsOf, revisionsOf, rollBack } from "../../cluster/revisions.js";
 import { h } from "../../lib/dom.js";
 import { valueDiff } from "../../widgets/code.js";
 import { confirmAction } from "../../widgets/dialog.js";
-import { age, badge, card, link, muted } from "../../widgets/parts.js";
+import { age, badge, callout, card, link, muted } from "../../widgets/parts.js";
 import { emptyState, lacks, pendingState } from "../../widgets/states.js";
 
 export function revisionsTab(scope, current) {
@@ -21,15 +22,17 @@ export function revisionsTab(scope, current) {
   return scope.live(() => {
     const revisions = revisionsOf(current(), source.items);
     if (revisions.length === 0) return card("Revisions", pendingState(source) ?? emptyState("No revisions yet."));
-    const [latest] = revisions;
+    // Behind a gate, the workload's template is not a revision yet.
+    const isGated = Boolean(closedGate(current()));
+    const template = isGated ? current().spec.template : revisions[0].template;
     const item = (revision) =>
       h(
         "li",
         { key: revision.metadata.uid },
         revisionSummary(source.id, revision),
-        revision === latest
+        revision === revisions[0] && !isGated
           ? badge({ level: "ok", label: "Current" })
-          : rollBackButton(scope, current(), latest, revision),
+          : rollBackButton(scope, current(), template, revision),
       );
     return [
       card("Revisions", h("ul", { class: "items revisions" }, revisions.map(item))),
@@ -70,7 +73,7 @@ function comparison(revisions, chosen, choose) {
   );
 }
 
-function rollBackButton(scope, workload, latest, revision) {
+function rollBackButton(scope, workload, currentTemplate, revision) {
   const { id } = resourceOf(workload);
   const isAllowed = scope.can("patch", id, workload.metadata);
   const onclick = () =>
@@ -79,13 +82,19 @@ function rollBackButton(scope, workload, latest, revision) {
       verb: "Roll back",
       body: [
         h("p", rolloutNote(workload), " ConfigMaps, Secrets and volumes stay as they are."),
-        valueDiff(latest.template, revision.template),
+        hostPathsWarning(revision),
+        valueDiff(currentTemplate, revision.template),
       ],
       run: () => rollBack(workload, revision),
     });
   const label = `Roll back to revision ${revision.number}`;
   const title = isAllowed === false && lacks("patch", id);
   return h("button", { "aria-label": label, disabled: !isAllowed, title, onclick }, "Roll back");
+}
+
+function hostPathsWarning(revision) {
+  const paths = hostPathsOf(revision);
+  return paths.length > 0 && callout("busy", `Files on the node are not rolled back: ${paths.join(", ")}`);
 }
 
 function rolloutNote({ spec }) {

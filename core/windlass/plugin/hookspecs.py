@@ -256,7 +256,9 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_runtimes() -> Sequence[DriverRegistration]:
-    """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
+    """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent.
+
+    The agent uses one as its default, and those that `extra_runtimes` names for RuntimeClasses.
 
     `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching`, `PullReporting`
     and `VolumeNaming`.

@@ -52,6 +52,8 @@ if TYPE_CHECKING:
 logger = get_logger(__name__)
 
 BATCH_SIZE = 256
+MIN_BATCH_LIMIT = 32
+"""Slow turns reduce the batch to no less than this, so that its pods still share a look-ahead."""
 REPORT_CONCURRENCY = 64
 FLUSH_SECONDS = 1.0
 WAITING_REPORT_SECONDS = 3.0
@@ -113,6 +115,7 @@ class Scheduler:
         self._informers = informers
         self._clock = clock
         self._batch_size = int(options.get("batch_size", BATCH_SIZE))
+        self._batch_limit = self._batch_size
         self._bind_concurrency = int(options.get("bind_concurrency", REPORT_CONCURRENCY))
         self._jobs: asyncio.Queue[Job] = asyncio.Queue()
         self._few_jobs = asyncio.Event()
@@ -312,25 +315,36 @@ class Scheduler:
         self._prune_nominations()
         if self._waking is None:
             self._wake_pods()  # first, so that a newer pod does not overtake a waiting one of higher priority
-        batch = self.queue.pop_batch(self._batch_size)
+        batch = self.queue.pop_batch(self._batch_limit)
         self._must_yield = False
         deadline = self._clock.monotonic() + TURN_SECONDS
         known: CachedDiagnosis | None = None
         others = self._place_nominated(batch)
+        decided = len(batch)
         for index, queued in enumerate(others):
             if self._must_yield or (index and self._clock.monotonic() > deadline):
                 self.queue.put_back(queued)
+                decided -= 1
                 continue
             try:
                 with self._nominations.released_for(queued.pod):
                     known = self._decide(queued, len(others) - index - 1, known)
             except PluginFailureError as error:
                 self._failed(queued, str(error))
+        self._adapt_batch_limit(len(batch), decided)
         plain = self._plain
         self._plain = []
         for start in range(0, len(plain), MAX_BATCH_SIZE):
             self._start(partial(self._bind_all, plain[start : start + MAX_BATCH_SIZE]))
         return len(batch)
+
+    def _adapt_batch_limit(self, taken: int, decided: int) -> None:
+        """Take about as many pods as fit into a turn.
+
+        Putting the others back costs time too. With a fixed size, a slow machine or plugin would multiply that cost.
+        """
+        wanted = decided if decided < taken else 2 * self._batch_limit
+        self._batch_limit = min(max(wanted, MIN_BATCH_LIMIT), self._batch_size)
 
     def _place_nominated(self, batch: Sequence[QueuedPod]) -> list[QueuedPod]:
         """Place pods on their nominated nodes if they now fit there. Return the other pods."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -203,6 +204,19 @@ async def test_a_slow_batch_is_split_and_loses_no_pod(cluster, monkeypatch):
         assert scheduler.queue.statistics()["active"] == 7
         await settle(scheduler)
         assert len(cluster.bound) == 10
+
+
+async def test_slow_turns_shrink_the_batch_and_fast_ones_restore_it(cluster, monkeypatch):
+    cluster.node("n0")
+    async with running(cluster) as scheduler:
+        slowness = SimpleNamespace(turns_per_pod=0.4)
+        clock = scheduler.clock
+        record(monkeypatch, BatchPlanner, "place", lambda *_: clock.move(slowness.turns_per_pod * loop.TURN_SECONDS))
+        for index in range(800):
+            cluster.pod(f"p{index}")
+        assert [scheduler.schedule_batch() for _ in range(3)] == [256, 32, 32]
+        slowness.turns_per_pod = 0
+        assert [scheduler.schedule_batch() for _ in range(5)] == [32, 64, 128, 256, 256]
 
 
 def test_a_new_label_column_is_not_built_row_by_row(monkeypatch):

@@ -1,9 +1,10 @@
-"""Workload controllers over 1,000 pretended nodes: a Deployment of 5,000, 200 StatefulSets of 5, a Job of 10,000 short
+"""Workload controllers over 1,000 simulated nodes: a Deployment of 5,000, 200 StatefulSets of 5, a Job of 10,000 short
 pods.
 
 A real API server (TLS, SQLite, fsync) and a real manager with all controllers; the nodes live in a process of their own
-and run pods at once. For each workload: pods per second, processor time and writes per pod, and the manager's memory;
-then a minute of rest, in which nothing may be written but heartbeats. `BENCH_SCALE=0.1` makes it a tenth of everything.
+and run pods at once. For each workload: pods per second, CPU time and writes per pod, and the manager's memory.
+Then the cluster is idle for a minute, and the script fails if anything but heartbeats is written.
+`BENCH_SCALE=0.1` makes it a tenth of everything.
 """
 
 import asyncio
@@ -28,6 +29,8 @@ SCALE = float(os.environ.get("BENCH_SCALE", "1"))
 NODES, DEPLOYED, SETS, SHORT = (max(1, int(count * SCALE)) for count in (1000, 5000, 200, 10_000))
 DEADLINE_SECONDS = 1200
 REST_SECONDS = 60
+QUIET_SECONDS = 5
+DRAIN_SECONDS = 300
 POLL_SECONDS = 0.5
 WRITES = re.compile(
     r'apiserver_request_total\{code="20.",group="[^"]*",resource="(\w*)",[^}]*'
@@ -144,17 +147,28 @@ class Bench:
             flush=True,
         )
 
+    def wait_for_events(self) -> None:
+        """Wait until the queued Events are written. Their recorders pause between writes, so they lag behind."""
+        deadline = time.monotonic() + DRAIN_SECONDS
+        while time.monotonic() < deadline:
+            before = self.writes()["POST events"]
+            time.sleep(QUIET_SECONDS)
+            if self.writes()["POST events"] == before:
+                return
+
     def rest(self) -> None:
-        """Let a minute pass and print what was written."""
+        """Let a minute pass and print what was written. Exit with an error unless that is only heartbeats."""
         before = self.writes()
         cpu = self.cpu()
         time.sleep(REST_SECONDS)
         done = {what: count for what, count in (self.writes() - before).items() if what.split()[1] not in HEARTBEATS}
         server, manager = ((after - b) / REST_SECONDS for after, b in zip(self.cpu(), cpu, strict=True))
         print(
-            f"at rest: API server {server:.1%} and manager {manager:.1%} of a core; written beside heartbeats: "
+            f"idle: API server {server:.1%} and manager {manager:.1%} of a core; written beside heartbeats: "
             f"{done or 'nothing'}"
         )
+        if done:
+            sys.exit("the idle cluster wrote more than heartbeats")
 
 
 def run(server) -> None:
@@ -199,7 +213,7 @@ def run(server) -> None:
             lambda: bench.send(f"{jobs}/jobs", short_job()),
             lambda: status(f"{jobs}/jobs/short", "completionTime"),
         )
-        time.sleep(10)
+        bench.wait_for_events()
         bench.rest()
 
 

@@ -36,7 +36,8 @@ WRITES = re.compile(
     r'apiserver_request_total\{code="20.",group="[^"]*",resource="(\w*)",[^}]*'
     r'verb="(POST|PUT|PATCH|APPLY|DELETE)"[^}]*\} (\S+)'
 )
-HEARTBEATS = {"leases"}
+HEARTBEATS = {"leases", "pluginreports"}
+"""A control plane's PluginReport expires unless it is renewed."""
 
 
 def template(name, **annotations):

@@ -25,6 +25,7 @@ from windlass.api.http.negotiation import negotiate
 from windlass.api.http.rendering import Renderer, send_cost
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import SendChunk, Stream
+from windlass.api.resources.watch_batching import WatchBatching
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.status import to_status
 from windlass.clock import Clock, housekeeping
@@ -45,10 +46,8 @@ from windlass.registry.registry import Registry
 from windlass.store.cache.watchcache import CachedObject, CacheEvent, SlowWatcherError, Watcher
 
 SEND_TIMEOUT_SECONDS = 30.0
-BATCHING_MIN_WATCHES = 50
-"""From this many active watches on, each pump pauses between writes."""
-PAUSE_PER_WATCH_SECONDS = 0.0001
-MAX_PAUSE_SECONDS = 0.1
+SMALL_BATCH_BYTES = 65536
+"""Such a batch is not sliced, which would cost more than sending it."""
 EAGER_WATCHES = 100
 """Further watches of one flow evaluate their selectors in its own turns. Otherwise every write would wait for them."""
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
@@ -72,20 +71,13 @@ class WatchOptions:
 
 
 class WatchHandler:
-    """Starts watches and counts the active ones."""
+    """Starts watches."""
 
     def __init__(self, config: ApiConfig, clock: Clock) -> None:
         self.config = config
         self.clock = clock
         self.deadlines = SharedTimeout(SEND_TIMEOUT_SECONDS)
-        self.active = 0
-
-    @property
-    def pause_seconds(self) -> float:
-        """How long a pump waits between two writes, so that events accumulate."""
-        return (
-            0.0 if self.active < BATCHING_MIN_WATCHES else min(self.active * PAUSE_PER_WATCH_SECONDS, MAX_PAUSE_SECONDS)
-        )
+        self.batching = WatchBatching(clock)
 
     async def handle(self, request: ApiRequest, registry: Registry) -> Stream:
         """Check a watch request and return its stream. Raises 400, 404, 422, 504 before anything is sent."""
@@ -208,11 +200,13 @@ class _Lines:
         if not self._renderer.plain:
             async for chunk in self._rendered([event.object for event in batch], (event.type for event in batch)):
                 yield chunk
-        elif len(batch) == 1:
-            yield batch[0].line
-        else:
-            async for lines in slices([event.line for event in batch], send_cost):
-                yield b"".join(lines)
+            return
+        lines = [event.line for event in batch]
+        if 0 < sum(map(len, lines)) <= SMALL_BATCH_BYTES:
+            yield b"".join(lines)
+            return
+        async for part in slices(lines, send_cost):
+            yield b"".join(part)
 
     async def _rendered(self, found: Sequence[CachedObject], types: Iterator[str]) -> AsyncIterator[bytes]:
         async for lines in self._renderer.transformed(
@@ -279,12 +273,12 @@ class Watch:
 
     async def run(self, send: SendChunk) -> None:
         """Send events until the deadline, an error, or cancellation."""
-        self._handler.active += 1
+        self._handler.batching.active += 1
         try:
             # Not a TaskGroup: in Python 3.11, a cancelled one leaves a reference cycle that holds the whole connection.
             await first(paced(self._pump, send), self._tick(send))
         finally:
-            self._handler.active -= 1
+            self._handler.batching.active -= 1
 
     async def close(self) -> None:
         """Unsubscribe from the cache, even if `run` was never called."""
@@ -292,15 +286,16 @@ class Watch:
         self._gauge.dec()
 
     async def _pump(self, send: SendChunk) -> None:
+        clock = self._handler.clock
         try:
             await self._send_initial(send)
             while batch := await self._next_batch():
                 selected = batch if self._converted is None else await self._converted.select_events(batch)
+                started = clock.monotonic()
                 async for chunk in self._lines.events(selected):
                     await self._deliver(send, chunk)
                 self._delivered = batch[-1].revision
-                if pause := self._handler.pause_seconds:
-                    await housekeeping(self._handler.clock).sleep(pause)
+                await self._handler.batching.pause(clock.monotonic() - started)
         except CompactedError as error:
             await self._deliver(send, self._lines.error(too_old(self._delivered, error)))
         except ApiError as error:

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from windlass.api.resources import watch as watching
+from windlass.api.resources import watch_batching
 from windlass.store.cache import kindcache, watcher
 
 CMS = "/api/v1/namespaces/default/configmaps"
@@ -242,7 +242,7 @@ async def test_many_watches_share_lines_and_all_get_everything(api, make):
         await api.ok("POST", CMS, make.config_map(f"c{number:02}"))
     reads = [asyncio.create_task(watch.take(events)) for watch in watches]
     while not all(read.done() for read in reads):
-        await api.clock.advance(watching.MAX_PAUSE_SECONDS)
+        await api.clock.advance(watch_batching.MAX_PAUSE_SECONDS)
     expected = [f"c{number:02}" for number in range(events)]
     for read in reads:
         assert [event["object"]["metadata"]["name"] for event in read.result()] == expected

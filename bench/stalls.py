@@ -16,6 +16,7 @@ holds the interpreter lock adds to them: rejecting the pod with 20,000 container
 import argparse
 import asyncio
 import gc
+import sys
 import tempfile
 import time
 from itertools import count
@@ -49,6 +50,9 @@ POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 METADATA = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
 MERGE = "application/merge-patch+json"
+IDLE_SECONDS = 0.0001
+"""A shorter iteration of the loop has run little more than the probe."""
+ROW_SECONDS = 300
 numbers = count()
 
 
@@ -84,16 +88,20 @@ async def measure(work):
     task = asyncio.ensure_future(work)
     own = 0.0
     every = 0.0
-    ticking = 0.0
+    probing = 0.0
     while not task.done():
-        before = time.thread_time(), time.process_time()
+        thread_before = time.thread_time()
+        process_before = time.process_time()
         await asyncio.sleep(0)
-        took = time.thread_time() - before[0]
+        took = time.thread_time() - thread_before
         own = max(own, took)
-        every = max(every, time.process_time() - before[1])
-        ticking += took if took < 50e-6 else 0  # an iteration that only ran this probe
+        if took < IDLE_SECONDS:
+            # A spinning probe would retake the interpreter lock before a waiting thread wakes up, and starve it.
+            time.sleep(IDLE_SECONDS)
+            probing += time.thread_time() - thread_before
+        every = max(every, time.process_time() - process_before)
     task.result()
-    return own, every, time.process_time() - began - ticking
+    return own, every, time.process_time() - began - probing
 
 
 def pod(name, containers=None):
@@ -237,7 +245,10 @@ async def run(size, rounds, words, data_dir):
     async def take(rows):
         for title, start in rows.items():
             if not words or any(word in title for word in words):
-                found[title] = [*map(min, zip(*[await measure(start()) for _ in range(rounds)], strict=True))]
+                print(f"size {size}: {title}", file=sys.stderr, flush=True)
+                async with asyncio.timeout(ROW_SECONDS):
+                    measured = [await measure(start()) for _ in range(rounds)]
+                found[title] = [*map(min, zip(*measured, strict=True))]
 
     def collecting(phase, _info):
         pauses.append(time.thread_time() - (pauses.pop() if phase == "stop" else 0))

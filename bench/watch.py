@@ -1,7 +1,8 @@
 """1,000 watchers of one kind over TLS, 100 events/s: how many are delivered, and when the last watcher has each.
 
-Target: none lost, p99 from the write to the last watcher <= 200 ms. The watchers share the machine's two cores with the
-server. No peer in this run.
+It fails if an event is lost. The target for the p99 from the write to the last watcher is 200 ms, which a slow machine
+misses: the watchers share its cores with the server. One client writes, so it falls below the rate if the watches delay
+its requests. No peer in this run.
 """
 
 import asyncio
@@ -11,6 +12,7 @@ import ssl
 import sys
 import time
 
+import uvloop
 from load import request
 from servers import windlass
 
@@ -45,8 +47,8 @@ class Watcher(asyncio.Protocol):
         self.rest = data[max(last, len(data) - 64) :]
 
 
-async def run(server) -> None:
-    """Connect the watchers, write events at the rate, and print what was delivered."""
+async def run(server) -> int:
+    """Connect the watchers, write events at the rate, print what was delivered, and return how many were not."""
     context = ssl.create_default_context(cafile=server["ca"])
     context.load_cert_chain(server["cert"], server["key"])
     loop = asyncio.get_running_loop()
@@ -86,18 +88,16 @@ async def run(server) -> None:
     for transport, _ in made:
         transport.abort()
     writer.close()
+    return WATCHERS * RATE * SECONDS - delivered
 
 
 def main() -> None:
     """Run against an API server alone."""
     with windlass("sqlite") as server:
-        try:
-            import uvloop
-
-            uvloop.run(run(server))
-        except ImportError:
-            asyncio.run(run(server))
+        missing = uvloop.run(run(server))
+    if missing:
+        sys.exit(f"the number of delivered events is off by {missing:,}")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

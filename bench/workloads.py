@@ -156,6 +156,7 @@ class Bench:
             time.sleep(QUIET_SECONDS)
             if self.writes()["POST events"] == before:
                 return
+        sys.exit(f"Events are still being written {DRAIN_SECONDS} s after the workloads settled")
 
     def rest(self) -> None:
         """Let a minute pass and print what was written. Exit with an error unless that is only heartbeats."""

@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from windlass.aio.turns import CURRENT_TENANT, Group, Tenant, Turns
 from windlass.api.resources.watch_batching import MAX_PAUSE_SECONDS, MIN_WATCHES, WatchBatching
 from windlass.testing.clock import FakeClock
 
@@ -46,6 +47,14 @@ async def test_idle_watches_do_not_lengthen_the_pause():
 async def test_blocked_client_does_not_lengthen_the_pause_of_others():
     async with written(*[0.00002] * 999, 29.0, active=1000) as (batching, _):
         assert batching.pause_seconds == pytest.approx(0.1)
+
+
+async def test_busy_watches_do_not_lengthen_the_pause_of_another_tenant():
+    async with written(*[0.000125] * 1000, active=1000) as (batching, clock):
+        token = CURRENT_TENANT.set(Tenant(Turns(clock), Group(weight=1)))
+        pause_seconds = batching.pause_seconds
+        CURRENT_TENANT.reset(token)
+    assert pause_seconds == pytest.approx(0.1)
 
 
 async def test_pause_has_a_limit():

@@ -1,6 +1,7 @@
 """Name the data that `windlass down --purge` would delete or leave. It reads only the disk: the API may be down."""
 
 import os
+from collections import defaultdict
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
@@ -20,9 +21,21 @@ def describe_volumes(data_dir: DataDir) -> list[str]:
     claims = {path.name: read_or_empty(path) for path in data_dir.root.glob(CLAIM_NAMES)}
     volumes = {path.stem for path in data_dir.root.glob(VOLUMES)} | claims.keys()
     volumes -= {Path(path).name for path in _retained(data_dir)}
-    described = {f"claim {claims[name]}" if claims.get(name) else f"volume {name}" for name in volumes}
+    described = {f"volume {name}" for name in volumes if not claims.get(name)}
+    by_claim = defaultdict(list)
+    for name in sorted(volumes):
+        if claims.get(name):
+            by_claim[claims[name]].append(name)
+    described |= {_describe_claim(claim, names) for claim, names in by_claim.items()}
     snapshots = {f"snapshot {path.stem}" for path in data_dir.root.glob(SNAPSHOTS)}
     return sorted(described | snapshots)
+
+
+def _describe_claim(claim: str, volumes: list[str]) -> str:
+    """Name a claim, and its volumes if a restore or a move has left it an old copy."""
+    if len(volumes) == 1:
+        return f"claim {claim}"
+    return f"claim {claim}, including old copies ({', '.join(volumes)})"
 
 
 def describe_retained(data_dir: DataDir) -> list[str]:

@@ -74,6 +74,13 @@ def test_purge_names_the_data_that_it_deletes_without_the_api_or_a_terminal(data
     assert (result.exit_code, data_dir.root.exists()) == (0, False)
 
 
+def test_purge_names_the_old_copies_of_a_claim(data_dir, with_volumes):
+    restored = {"metadata": {"name": "pvc-4"}, "spec": {"claimRef": {"namespace": "shop", "name": "db"}}}
+    ClaimNames(data_dir.agent("n1")).note(restored)
+    result = windlass(data_dir, "down", "--purge")
+    assert "  claim shop/db, including old copies (pvc-1, pvc-4)" in result.stderr.splitlines()
+
+
 PURGE_QUESTION = "Delete it? [y/N]: "
 
 

@@ -179,6 +179,7 @@ def test_an_anonymous_volume_of_an_earlier_release_outlives_its_service():
     assert ENDS_WITH_SERVICE not in str(applied(docker(), ["/data"], after=first).manifests)
 
 
-def test_a_one_letter_volume_is_explained():
+@pytest.mark.parametrize("mount", ["v:/data", "v:/data:ro"])
+def test_a_one_letter_volume_is_explained(mount):
     with pytest.raises(TranslationError, match="Compose reads v:/data as a path on a Windows drive; give the volume"):
-        applied(None, ["v:/data"])
+        applied(None, [mount])

@@ -16,7 +16,7 @@ from windlass_compose.translation.storage.sources import (
     Source,
     source_of,
 )
-from windlass_compose.translation.storage.volumes import claim
+from windlass_compose.translation.storage.volumes import claim, reject_windows_path
 
 PROPAGATIONS = {
     "slave": "HostToContainer",
@@ -30,6 +30,8 @@ WRITABLE_COPY = "set `x-windlass: {storage: writable-copy}` on the mount"
 def mount_bind(draft: Draft, use: Obj) -> None:
     """Mount a path of the project or of the node."""
     source = source_of(draft, "volumes", use)
+    if reject_windows_path(draft, use["source"]):  # `d:/data:ro` is read as a source and a target
+        return
     if not use["source"].startswith("/"):
         draft.reject("volumes", f"{use['source']}: {NEEDS_CLI}")
         return

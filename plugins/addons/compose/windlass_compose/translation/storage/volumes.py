@@ -87,12 +87,17 @@ def _claims_before_removal(draft: Draft, target: str) -> Iterator[str]:
             yield name
 
 
+def reject_windows_path(draft: Draft, path: str) -> bool:
+    """Reject a volume with a name of one letter, and return whether `path` is one."""
+    if not re.match(r"[^\W\d_]:", path):
+        return False
+    advice = f"give the volume a longer name, or write `{{type: volume, source: {path[0]}, target: {path[2:]}}}`"
+    draft.reject("volumes", f"Compose reads {path} as a path on a Windows drive; {advice}")
+    return True
+
+
 def _anonymous(owner: Draft, target: str) -> Obj:
-    if re.match(r"[^\W\d_]:", target):
-        advice = (
-            f"give the volume a longer name, or write `{{type: volume, source: {target[0]}, target: {target[2:]}}}`"
-        )
-        owner.reject("volumes", f"Compose reads {target} as a path on a Windows drive; {advice}")
+    reject_windows_path(owner, target)
     # Compose keeps an anonymous volume when it recreates a container.
     name = anonymous_claim_name(owner, target)
     source = claim(owner.project, name)

@@ -48,6 +48,8 @@ def _failed(job: Obj, failure: ObjView, attempt: Problem | None, *, is_scheduled
     elif attempt:
         cause = f"{subject} failed: {clause(attempt.cause)}"
         fix = attempt.fix
+        if RUN in labels_of(job) and failure.get("reason") == "PodFailurePolicy":
+            evidence.clear()  # a run's rule matches every failure by the condition PodScheduled, which would mislead
         evidence += attempt.evidence
     else:
         cause = f"{subject} failed, and its pods have been deleted."

@@ -138,6 +138,18 @@ def test_a_failed_run_is_to_be_fetched_and_not_deleted(case):
     assert ("`windlass runs fetch web -n " in fix, "delete" in fix) == (True, False)
 
 
+@pytest.mark.parametrize(("labels", "is_named"), [({}, True), ({"windlass.dev/run": "web"}, False)])
+def test_the_failure_policy_is_named_only_if_the_user_wrote_it(case, labels, is_named):
+    policy = {"rules": [{"action": "FailJob", "onPodConditions": [{"type": "PodScheduled"}]}]}
+    job = workload("Job", hollow=CRASH, spec={"podFailurePolicy": policy})
+    job["metadata"]["labels"] = labels
+    case.apply(job)
+    case.cluster.advance(30)
+    problem = only(case, kind="Job", name="web")
+    assert problem["cause"] == "The Job failed: container main exited with code 3."
+    assert ("PodScheduled" in str(problem["evidence"])) == is_named
+
+
 def test_a_cron_job_is_reported_until_it_is_changed(case):
     case.apply(workload("CronJob", hollow=CRASH))
     case.cluster.advance(130)

@@ -25,7 +25,7 @@ class DockerSchema(Schema):
         keys=fields.String(validate=validate.Regexp(r"^[a-z]+$")),
         values=fields.String(validate=validate.Regexp(r"^-?\d+(:-?\d+)?$")),
         metadata={
-            "description": 'Limits for every container, as in `docker run --ulimit`: `{nofile = "1024:4096"}`.',
+            "description": 'Limits for every new container, as in `docker run --ulimit`: `{nofile = "1024:4096"}`.',
             "default": "the daemon's, with [more open files](../operate/clusters.md#dockers-settings)",
         },
     )

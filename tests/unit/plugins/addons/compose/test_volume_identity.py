@@ -179,7 +179,8 @@ def test_an_anonymous_volume_of_an_earlier_release_outlives_its_service():
     assert ENDS_WITH_SERVICE not in str(applied(docker(), ["/data"], after=first).manifests)
 
 
-@pytest.mark.parametrize("mount", ["v:/data", "v:/data:ro"])
-def test_a_one_letter_volume_is_explained(mount):
-    with pytest.raises(TranslationError, match="Compose reads v:/data as a path on a Windows drive; give the volume"):
+@pytest.mark.parametrize(("mount", "offers_long_form"), [("v:/data", True), ("v:/data:ro", False)])
+def test_a_one_letter_volume_is_explained(mount, offers_long_form):
+    with pytest.raises(TranslationError, match="Compose reads v:/data as a path on a Windows drive; give") as caught:
         applied(None, [mount])
+    assert ("{type: volume" in str(caught.value)) == offers_long_form

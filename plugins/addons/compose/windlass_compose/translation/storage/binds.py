@@ -30,7 +30,7 @@ WRITABLE_COPY = "set `x-windlass: {storage: writable-copy}` on the mount"
 def mount_bind(draft: Draft, use: Obj) -> None:
     """Mount a path of the project or of the node."""
     source = source_of(draft, "volumes", use)
-    if reject_windows_path(draft, use["source"]):  # `d:/data:ro` is read as a source and a target
+    if reject_windows_path(draft, use["source"], has_options=True):  # `d:/data:ro` is read as a source and a target
         return
     if not use["source"].startswith("/"):
         draft.reject("volumes", f"{use['source']}: {NEEDS_CLI}")

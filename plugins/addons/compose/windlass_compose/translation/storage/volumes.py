@@ -87,11 +87,13 @@ def _claims_before_removal(draft: Draft, target: str) -> Iterator[str]:
             yield name
 
 
-def reject_windows_path(draft: Draft, path: str) -> bool:
+def reject_windows_path(draft: Draft, path: str, *, has_options: bool = False) -> bool:
     """Reject a volume with a name of one letter, and return whether `path` is one."""
     if not re.match(r"[^\W\d_]:", path):
         return False
-    advice = f"give the volume a longer name, or write `{{type: volume, source: {path[0]}, target: {path[2:]}}}`"
+    advice = "give the volume a longer name"
+    if not has_options:  # the long form below would drop them
+        advice += f", or write `{{type: volume, source: {path[0]}, target: {path[2:]}}}`"
     draft.reject("volumes", f"Compose reads {path} as a path on a Windows drive; {advice}")
     return True
 

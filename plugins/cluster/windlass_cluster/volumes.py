@@ -35,7 +35,7 @@ def _describe_claim(claim: str, volumes: list[str]) -> str:
     """Name a claim, and its volumes if a restore or a move has left it an old copy."""
     if len(volumes) == 1:
         return f"claim {claim}"
-    return f"claim {claim}, including old copies ({', '.join(volumes)})"
+    return f"claim {claim}, in its current volume and old copies ({', '.join(volumes)})"
 
 
 def describe_retained(data_dir: DataDir) -> list[str]:

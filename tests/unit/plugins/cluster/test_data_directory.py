@@ -78,7 +78,7 @@ def test_purge_names_the_old_copies_of_a_claim(data_dir, with_volumes):
     restored = {"metadata": {"name": "pvc-4"}, "spec": {"claimRef": {"namespace": "shop", "name": "db"}}}
     ClaimNames(data_dir.agent("n1")).note(restored)
     result = windlass(data_dir, "down", "--purge")
-    assert "  claim shop/db, including old copies (pvc-1, pvc-4)" in result.stderr.splitlines()
+    assert "  claim shop/db, in its current volume and old copies (pvc-1, pvc-4)" in result.stderr.splitlines()
 
 
 PURGE_QUESTION = "Delete it? [y/N]: "

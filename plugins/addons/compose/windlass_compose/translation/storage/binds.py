@@ -27,13 +27,16 @@ PROPAGATIONS = {
 WRITABLE_COPY = "set `x-windlass: {storage: writable-copy}` on the mount"
 
 
+def _reject_unresolved(draft: Draft, path: str) -> None:
+    if not reject_windows_path(draft, path, has_options=True):  # `d:/data:ro` is read as a source and a target
+        draft.reject("volumes", f"{path}: {NEEDS_CLI}")
+
+
 def mount_bind(draft: Draft, use: Obj) -> None:
     """Mount a path of the project or of the node."""
     source = source_of(draft, "volumes", use)
-    if reject_windows_path(draft, use["source"], has_options=True):  # `d:/data:ro` is read as a source and a target
-        return
     if not use["source"].startswith("/"):
-        draft.reject("volumes", f"{use['source']}: {NEEDS_CLI}")
+        _reject_unresolved(draft, use["source"])
         return
     storage = draft.project.storage.get(source.key) if source else None
     if (use.get("bind") or {}).get("create_host_path") is False:

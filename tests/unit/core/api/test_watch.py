@@ -7,6 +7,7 @@ import json
 import pytest
 
 from windlass.api.resources import watch_batching
+from windlass.api.resources.watch import Watch
 from windlass.store.cache import kindcache, watcher
 
 CMS = "/api/v1/namespaces/default/configmaps"
@@ -248,3 +249,22 @@ async def test_many_watches_share_lines_and_all_get_everything(api, make):
         assert [event["object"]["metadata"]["name"] for event in read.result()] == expected
     for stream in streams:
         await stream.__aexit__(None, None, None)
+
+
+async def test_pause_follows_from_the_duration_of_the_write(api, make, monkeypatch):
+    deliver = Watch._deliver
+    durations = asyncio.Queue()
+
+    async def deliver_slowly(watch, send, chunk):
+        api.clock.move(0.25)
+        await deliver(watch, send, chunk)
+
+    async def pause(_, write_seconds):
+        durations.put_nowait(write_seconds)
+
+    monkeypatch.setattr(Watch, "_deliver", deliver_slowly)
+    monkeypatch.setattr(watch_batching.WatchBatching, "pause", pause)
+    async with api.watch(f"{CMS}?watch=1&resourceVersion={await version(api)}") as watch:
+        await api.ok("POST", CMS, make.config_map("a"))
+        await watch.next()
+        assert await durations.get() == pytest.approx(0.25)

@@ -4,7 +4,6 @@ A control plane that was removed, or dropped by a recovery, first becomes a work
 any other worker. Nothing is deleted until the cluster has accepted the token and given the machine its name back.
 """
 
-import time
 from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urlsplit
@@ -14,22 +13,16 @@ from windlass.certificates import write_private
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.control_plane import GRACE_SECONDS
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.output import progress, report
+from windlass.cli.local.output import report
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.growth.demotion import as_worker, delete_keys, has_keys
 from windlass_cluster.growth.preflight import ZOOKEEPER, scheme_of
-from windlass_cluster.joining.bootstrap import JoinError, Joining
+from windlass_cluster.joining.bootstrap import Joining
 from windlass_cluster.lifecycle.sequence import stop_keeping_pods
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.observation import observe, why_removed
-
-ADDRESS_IN_USE = "it is in use by the cluster"
-"""Part of the API server's response while the address is still that of an API server."""
-ADDRESS_SECONDS = 60.0
-"""A server that has died stays listed until its Lease expires, after 25 seconds."""
-RETRY_SECONDS = 2.0
 
 
 def has_lost_its_role(joining: Joining, known: Cluster, data_dir: DataDir) -> bool:
@@ -72,29 +65,12 @@ def return_as_worker(
     """Give a former control plane the identity of `node`, and delete its keys and its member. Raises WindlassError."""
     member_dir = MemberDir(data_dir)
     stop_keeping_pods(known, data_dir, processes)
-    _become_node_once_unlisted(joining, node, data_dir)
+    joining.become_node(node, data_dir)
     write_private(member_dir.removed, b"this machine was removed from the cluster")  # until `delete_keys` has finished
     worker = replace(as_worker(known, joining.server), node_ip=node.node_ip)
     worker.save(data_dir)
     delete_keys(worker, data_dir)
     report(f"Deleted the keys and the ZooKeeper data that {worker.node_name} had as a control plane; volumes are kept")
-
-
-def _become_node_once_unlisted(joining: Joining, node: Cluster, data_dir: DataDir) -> None:
-    deadline = time.monotonic() + ADDRESS_SECONDS
-    is_announced = False
-    while True:
-        try:
-            joining.become_node(node, data_dir)
-        except JoinError as error:
-            if ADDRESS_IN_USE not in str(error) or time.monotonic() > deadline:
-                raise
-        else:
-            return
-        if not is_announced:
-            progress(f"waiting until the cluster no longer lists an API server at {node.node_ip}")
-            is_announced = True
-        time.sleep(RETRY_SECONDS)
 
 
 def end_node_processes(processes: ProcessTable) -> None:

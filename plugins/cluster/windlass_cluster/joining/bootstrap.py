@@ -10,6 +10,7 @@ import secrets
 import shutil
 import socket
 import ssl
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -31,9 +32,10 @@ from windlass.auth.pki import (
 from windlass.certificates import ROTATION, is_rotating, write_private
 from windlass.cli.local.api import fetch
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress
 from windlass.errors import ConfigError, WindlassError
 from windlass.tls import client_context, unverified_context
-from windlass_api.certificates.api_hosts import API_SERVER_USER, RESERVED
+from windlass_api.certificates.api_hosts import API_SERVER_USER, RESERVED, HostSet
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
@@ -52,6 +54,11 @@ FIXES = {
 """What to do about a status code."""
 NO_JOINS = "the API server does not serve nodejoins; check that it loads the plugin windlass-api-joins"
 JOIN_FIXES = FIXES | {404: f"; {NO_JOINS}"}
+ADDRESS_IN_USE = "it is in use by the cluster"
+"""Part of the response for the address of an API server, or for one in the Services' range."""
+ADDRESS_SECONDS = 60.0
+"""A server that has died can stay listed until its Lease expires, after 25 seconds."""
+RETRY_SECONDS = 2.0
 
 
 class JoinError(WindlassError):
@@ -122,11 +129,14 @@ class Joining:
         return dict(self._request(f"{JOIN_PATH}?dryRun=All", context, body, with_token=True).get("status") or {})
 
     def become_node(self, cluster: Cluster, data_dir: DataDir) -> None:
-        """Fetch the cluster's CA and this node's certificate. A failed attempt leaves only the key."""
+        """Fetch the cluster's CA and this node's certificate. A failed attempt leaves only the key.
+
+        Blocks while the cluster still lists a former API server at the node's address.
+        """
         authority = self._read_authority()
         user = f"node-{cluster.node_name}"
         body = _node_join(cluster.node_name, cluster.node_ip, signing_request(data_dir.pki, user))
-        response = self._send_join(body, authority, data_dir)
+        response = self._send_join_once_unlisted(cluster, body, authority, data_dir)
         if is_rotating(data_dir.pki):  # the rotation has ended without this machine
             shutil.rmtree(data_dir.pki / ROTATION)
         write_private(data_dir.pki / "ca.crt", authority)
@@ -138,6 +148,26 @@ class Joining:
             certificate=data_dir.pki / f"{user}.crt",
             key=data_dir.pki / f"{user}.key",
         )
+
+    def _send_join_once_unlisted(
+        self, cluster: Cluster, body: dict[str, Any], authority: bytes, data_dir: DataDir
+    ) -> dict[str, Any]:
+        """Repeat a NodeJoin, because a machine often takes the address of a control plane that has just been lost."""
+        never_free = HostSet([urlsplit(self.server).hostname or ""], cluster.service_cidrs)
+        deadline = time.monotonic() + ADDRESS_SECONDS
+        is_announced = False
+        while True:
+            try:
+                return self._send_join(body, authority, data_dir)
+            except JoinError as error:
+                if ADDRESS_IN_USE not in str(error):
+                    raise
+                if cluster.node_ip in never_free or time.monotonic() > deadline:
+                    raise JoinError(f"{error}; choose another address with --node-ip") from error
+            if not is_announced:
+                progress(f"waiting until the cluster no longer lists an API server at {cluster.node_ip}")
+                is_announced = True
+            time.sleep(RETRY_SECONDS)
 
     def _send_join(self, body: dict[str, Any], authority: bytes, data_dir: DataDir) -> dict[str, Any]:
         """Send a NodeJoin.

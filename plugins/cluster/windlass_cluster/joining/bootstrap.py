@@ -35,10 +35,11 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
 from windlass.errors import ConfigError, WindlassError
 from windlass.tls import client_context, unverified_context
-from windlass_api.certificates.api_hosts import API_SERVER_USER, RESERVED, HostSet
+from windlass_api.certificates.api_hosts import API_SERVER_USER, RESERVED
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.hosts import addresses
 
 TIMEOUT_SECONDS = 15.0
 INFO_NAMESPACE = "kube-public"
@@ -153,7 +154,6 @@ class Joining:
         self, cluster: Cluster, body: dict[str, Any], authority: bytes, data_dir: DataDir
     ) -> dict[str, Any]:
         """Repeat a NodeJoin, because a machine often takes the address of a control plane that has just been lost."""
-        never_free = HostSet([urlsplit(self.server).hostname or ""], cluster.service_cidrs)
         deadline = time.monotonic() + ADDRESS_SECONDS
         is_announced = False
         while True:
@@ -162,12 +162,18 @@ class Joining:
             except JoinError as error:
                 if ADDRESS_IN_USE not in str(error):
                     raise
-                if cluster.node_ip in never_free or time.monotonic() > deadline:
+                if self._is_address_kept(cluster) or time.monotonic() > deadline:
                     raise JoinError(f"{error}; choose another address with --node-ip") from error
             if not is_announced:
                 progress(f"waiting until the cluster no longer lists an API server at {cluster.node_ip}")
                 is_announced = True
             time.sleep(RETRY_SECONDS)
+
+    def _is_address_kept(self, cluster: Cluster) -> bool:
+        """Return whether the cluster never releases the node's address, so that waiting would not help."""
+        if cluster.node_ip == urlsplit(self.server).hostname:
+            return True
+        return addresses.find_overlap(cluster.node_ip, addresses.reserved(cluster.service_cidrs)) is not None
 
     def _send_join(self, body: dict[str, Any], authority: bytes, data_dir: DataDir) -> dict[str, Any]:
         """Send a NodeJoin.

@@ -11,7 +11,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.joining import bootstrap
 from windlass_cluster.joining.bootstrap import JoinError, Joining
 
-NODE = Cluster("", "hollow", 0, "third", "192.0.2.3", "", service_cidrs=("10.96.0.0/16",))
+NODE = Cluster("", "hollow", 0, "third", "192.0.2.3", "", service_cidrs=("10.96.0.1/16",))
 IN_USE = (422, json.dumps({"message": 'Invalid value: "192.0.2.3": it is in use by the cluster'}).encode())
 ACCEPTED = (201, b'{"status": {"certificate": "Y2VydGlmaWNhdGU="}}')
 

@@ -33,7 +33,7 @@ from windlass.tls import client_context
 from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX
 from windlass_cluster.api_address.setting import wait_for_address
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.options import node_name_option, runtime_option
+from windlass_cluster.commands.options import check_cidrs, node_name_option, runtime_option
 from windlass_cluster.commands.starting import describe_readiness, supervised, supervision_options
 from windlass_cluster.commands.up import start
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
@@ -89,12 +89,16 @@ OTHERWISE_RECORDED = frozenset({"cluster_cidrs", "pod_cidr"})
 )
 @runtime_option
 @click.option(
-    "--cluster-cidr", multiple=True, help="The cluster's pod CIDR range, if not the default. Repeat for dual stack."
+    "--cluster-cidr",
+    multiple=True,
+    callback=check_cidrs,
+    help="The cluster's pod CIDR range, if not the default. Repeat for dual stack.",
 )
 @click.option(
     "--service-cidr",
     multiple=True,
     default=SERVICE_CIDRS,
+    callback=check_cidrs,
     help="The cluster's Service CIDR range, if not the default. Repeat for dual stack.",
 )
 @click.option(

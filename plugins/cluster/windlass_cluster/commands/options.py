@@ -45,6 +45,18 @@ def check_ipv4_address(_ctx: click.Context, _param: click.Parameter, value: str 
         raise click.BadParameter(f"{value!r}: expected an IPv4 address, without a prefix length or a port") from None
 
 
+def check_cidrs(_ctx: click.Context, _param: click.Parameter, values: tuple[str, ...]) -> tuple[str, ...]:
+    """Reject values that are not address ranges. An empty one is ignored."""
+    for value in filter(None, values):
+        try:
+            ipaddress.ip_network(value, strict=False)
+        except ValueError:
+            raise click.BadParameter(
+                f"{value!r}: expected a range such as 10.96.0.0/12; repeat the option for a second one"
+            ) from None
+    return values
+
+
 def check_ports(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
     """Reject a value of --ingress that is not a pair of different ports."""
     found = re.fullmatch(r"(\d{1,5}):(\d{1,5})", value)

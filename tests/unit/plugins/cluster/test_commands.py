@@ -39,6 +39,16 @@ def test_join_rejects_an_invalid_server(server, tmp_path):
     assert "expected the API server's address" in str(result.error)
 
 
+@pytest.mark.parametrize("option", ["--service-cidr", "--cluster-cidr"])
+@pytest.mark.parametrize("value", ["10.96.0/12", "10.96.0.0/12,fd00::/108"])
+def test_join_rejects_an_invalid_range_before_anything_is_created(option, value, tmp_path):
+    options = ["--token", "t", "--ca-cert-hash", "h", "--data-dir", str(tmp_path / "d")]
+    result = run_windlass(["join", "127.0.0.1:1", option, value, *options])
+    assert result.exit_code == 2
+    assert f"'{option}': '{value}': expected a range" in result.output
+    assert not (tmp_path / "d").exists()
+
+
 def test_an_agent_that_hangs_in_cleanup_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(members, "CLEANUP_SECONDS", 0)
     cluster = Cluster("sqlite", "hollow", 6443, "n1", "127.0.0.1", "10.244.0.0/24")

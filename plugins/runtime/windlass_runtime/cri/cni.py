@@ -64,7 +64,8 @@ def install(bin_dir: Path, conf_dir: Path) -> None:
     """Add the plugin to another program's directories. An existing `loopback` is kept. Raises OSError."""
     for path, content in files(bin_dir, conf_dir).items():
         if NAME in path.name or not path.exists():
-            write_atomically(path, content, mode=0o755 if content == PLUGIN else 0o644)
+            # Synced, because a `loopback` that a power failure has emptied would be kept.
+            write_atomically(path, content, mode=0o755 if content == PLUGIN else 0o644, sync=True)
 
 
 def uninstall(bin_dir: Path, conf_dir: Path) -> None:

@@ -9,7 +9,7 @@ directory.
 import os
 from pathlib import Path
 
-from windlass_runtime.linux import capabilities, user_namespaces
+from windlass_runtime.linux import capabilities, programs, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 
 FOLDER = "sandbox-root"
@@ -17,12 +17,10 @@ NAME = "pause"
 
 
 def install(state_dir: Path, program: bytes, *, isolated: bool) -> None:
-    """Write the program, unless it exists."""
-    path = state_dir / FOLDER / NAME
-    if not path.exists():
-        path.parent.mkdir(exist_ok=True, mode=0o700)
-        path.write_bytes(program)
-    path.chmod(0o100 if isolated else 0o700)
+    """Write the program, unless it is intact. Raises OSError."""
+    folder = state_dir / FOLDER
+    folder.mkdir(exist_ok=True, mode=0o700)
+    programs.install(folder / NAME, program, 0o100 if isolated else 0o700)
 
 
 def mount_root(state_dir: Path, user_namespace: int | None) -> int:

@@ -11,7 +11,7 @@ import struct
 from collections.abc import Sequence
 from pathlib import Path
 
-from windlass_runtime.linux import elf
+from windlass_runtime.linux import elf, programs
 
 NAME = "waiter"
 STATUS = struct.Struct("=i")
@@ -34,15 +34,8 @@ def program(machine: str) -> bytes:
 
 
 def install(state_dir: Path) -> None:
-    """Write the program, unless it is there: the disk may be full. Running waiters keep the file that this replaces."""
-    path = state_dir / NAME
-    content = program(os.uname().machine)
-    if path.exists() and path.read_bytes() == content:
-        return
-    temporary = state_dir / f".{NAME}"
-    temporary.write_bytes(content)
-    temporary.chmod(0o700)
-    temporary.replace(path)
+    """Write the program, unless it is intact. Raises OSError."""
+    programs.install(state_dir / NAME, program(os.uname().machine), 0o700)
 
 
 def run(state_dir: Path, container_id: str, *, status: int, held: Sequence[int]) -> None:

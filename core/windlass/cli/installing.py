@@ -127,8 +127,9 @@ def _find_uv() -> str | None:
     return shutil.which("uv") or shutil.which("uv", path=Path.home() / ".local/bin")  # its installer's default
 
 
-def run(*command: str) -> None:
-    """Run a command, and exit with its code if it fails."""
-    done = subprocess.run(command, env=_environment(), check=False)  # noqa: S603 - the user requested it
+def run(*command: str, variables: Mapping[str, str] | None = None) -> None:
+    """Run a command with additional environment variables, and exit with its code if it fails."""
+    environment = {**_environment(), **(variables or {})}
+    done = subprocess.run(command, env=environment, check=False)  # noqa: S603 - the user requested it
     if done.returncode:
         sys.exit(done.returncode)

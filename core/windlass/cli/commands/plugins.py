@@ -3,6 +3,7 @@
 import json
 import shlex
 import sys
+import tempfile
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -14,7 +15,7 @@ import click
 from windlass.cli import cluster_plugins, installing, running_plugins
 from windlass.cli.alignment import align_rows
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.recall import recall_plugins
+from windlass.cli.local.recall import plugins_dirs_now, recall_plugins, recorded_options
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
 from windlass.cli.scaffold import SUMMARIES, Scaffold
@@ -184,28 +185,48 @@ def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, n
         click.echo(f"\n{status['traceback']}")
 
 
+def _recall_unless_chosen(data_dir: DataDir, config_path: Path | None) -> Path | None:
+    """Use the local cluster's plugins, unless the user has chosen directories, which its configuration may not fit."""
+    return config_path if plugins_dirs_now() else recall_plugins(data_dir, config_path)
+
+
 @plugins.command("check")
+@data_dir_option
 @config_option
-def check(config_path: Path | None) -> None:
+def check(data_dir: DataDir, config_path: Path | None) -> None:
     """Load all plugins, call every hook and validate the configuration. Exits with 1 on any error.
 
     Third-party drivers, controllers and scheduler plugins are built and checked against their Protocols.
     None is started.
+
+    Without --plugins-dir, the local cluster's plugin directories and configuration file are checked too.
     """
+    warned: set[str] = set()
+    if config_path is None and not plugins_dirs_now() and recorded_options(data_dir).get("config"):
+        _check_with(None, warned)  # the cluster's file may leave out plugins that are installed
+    manager = _check_with(_recall_unless_chosen(data_dir, config_path), warned)
+    click.echo(f"{len(manager.records)} plugins, nothing wrong")
+
+
+def _check_with(config_path: Path | None, warned: set[str]) -> PluginManager:
+    """Return a configuration's plugins, or raise PluginError. `warned` collects the warnings, to print each once."""
     manager = _loaded(config_path)
     problems = find_problems(manager)
     for command in process_commands(manager).values():
         read_options(command, config_path)
     for record in manager.records.values():
         for warning in record.warnings:
-            click.echo(f"warning: {record.title}: {warning}", err=True)
+            line = f"warning: {record.title}: {warning}"
+            if line not in warned:
+                click.echo(line, err=True)
+                warned.add(line)
     for problem in problems:
         click.echo(problem, err=True)
     if problems:
         raise PluginError(
             f"found {len(problems)} error{'s' * (len(problems) > 1)} in the plugins or their configuration"
         )
-    click.echo(f"{len(manager.records)} plugins, nothing wrong")
+    return manager
 
 
 def find_problems(manager: PluginManager) -> list[str]:
@@ -240,13 +261,14 @@ def _scheduler_problems(manager: PluginManager) -> list[str]:
 
 
 @plugins.command("trace")
+@data_dir_option
 @config_option
-def trace(config_path: Path | None) -> None:
+def trace(data_dir: DataDir, config_path: Path | None) -> None:
     """Show each hook call with its plugin, duration and result.
 
     A running process logs the same calls with --log-level debug.
     """
-    manager = _loaded(config_path)
+    manager = _loaded(_recall_unless_chosen(data_dir, config_path))
     manager.inventory()
     rows = [(call.hook, call.plugin, f"{call.seconds * 1000:.1f} ms", call.outcome) for call in manager.calls]
     _show([("HOOK", "PLUGIN", "TOOK", "RETURNED"), *rows])
@@ -282,7 +304,10 @@ def install(requirements: Sequence[str]) -> None:
     click.echo(f"Installing into {sys.prefix}")
     installing.install(requirements)
     try:
-        installing.run(sys.executable, "-P", "-m", "windlass.cli", "plugins", "check")
+        # The cluster's configuration may name plugins that the user has yet to install.
+        with tempfile.TemporaryDirectory() as no_cluster:
+            variables = {"WINDLASS_DATA_DIR": no_cluster}
+            installing.run(sys.executable, "-P", "-m", "windlass.cli", "plugins", "check", variables=variables)
     except SystemExit:
         click.echo("The packages stay installed. To remove one, run `windlass plugins uninstall NAME` now", err=True)
         raise

@@ -3,31 +3,54 @@
 from collections.abc import Sequence
 
 from windlass import Obj
+from windlass.objects import find_condition
 from windlass_diagnosis.checks import volumes
 from windlass_diagnosis.checks.references import is_about_reference
 from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.problem import CERTAIN_SECONDS, CLUSTER_SECONDS, RETRY_SECONDS, Problem
-from windlass_diagnosis.reader import ClusterReader
+from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_diagnosis.wording import command
 
 SETUP_SECONDS = 10.0
 """A first attempt often fails while a volume is being attached or the node's network comes up."""
 STARTING = ("", "ContainerCreating", "PodInitializing")
+FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 
 
 async def stuck(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
-    """Explain a pod that has got to none of its containers. Only its events show why."""
-    is_waiting = all(container.state("waiting") and container.waiting_reason in STARTING for container in containers)
-    if not is_waiting or cluster.age(pod) < SETUP_SECONDS:
+    """Explain a pod that cannot start any of its containers. Only its events show why."""
+    if cluster.age(pod) < SETUP_SECONDS:
         return []
-    for event in await cluster.warnings(pod, "FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"):
+    for event in await _failures(pod, containers, cluster):
         message = event.get("message", "")
         if volumes.NOT_GRANTED.match(message):
             return [await volumes.held_elsewhere(pod, message, cluster)]
         if not is_about_reference(message):
             return [_failed_step(pod, event["reason"], message)]
     return []
+
+
+async def _failures(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Obj]:
+    """Return the events of the failures that keep a pod from starting for the first time, or again."""
+    if all(container.state("waiting") and container.waiting_reason in STARTING for container in containers):
+        return await cluster.warnings(pod, *FAILURES)
+    # After a reboot or a restore, the containers stay terminated until the pod is set up again.
+    has_stopped = any(container.state("terminated") for container in containers)
+    if not has_stopped or any(container.state("running") for container in containers):
+        return []
+    ready = find_condition(pod["status"].get("conditions"), "Ready") or {}
+    unready_seconds = cluster.seconds_since(ready.get("lastTransitionTime"))
+    if unready_seconds < SETUP_SECONDS:
+        return []
+    last_exit = max(container.last_exit.get("finishedAt") or "" for container in containers)
+    # A lost container has no time of exit, and the first failure can precede the pod's new status.
+    max_age_seconds = unready_seconds + SETUP_SECONDS
+    return [
+        event
+        for event in await cluster.warnings(pod, *FAILURES)
+        if time_of(event) > last_exit and cluster.seconds_since(time_of(event)) < max_age_seconds
+    ]
 
 
 def _failed_step(pod: Obj, reason: str, message: str) -> Problem:

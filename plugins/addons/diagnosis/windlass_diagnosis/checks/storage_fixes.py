@@ -1,4 +1,4 @@
-"""The fixes for the faults that remote storage reports in Events. Pure."""
+"""The fixes for the faults that storage drivers report in Events. Pure."""
 
 CHECK_SERVER = "Check the volume's server, and the node's connection to it."
 FIXES = {
@@ -7,6 +7,8 @@ FIXES = {
     "without an upload": "Make the program close the file, and leave it unchanged until it is uploaded. "
     "Keep logs and databases in a local or NFS StorageClass.",
     "recreate the pod": "Recreate the pods that have the stale mount.",
+    "does not exist or is not a directory": "Mount the volume's disk on the node, or restore its files. "
+    "To start empty, delete the claim and its pods.",
     "the node lacks": "Add what the node lacks.",
     "the server does not respond": CHECK_SERVER,
 }

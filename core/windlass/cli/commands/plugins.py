@@ -29,7 +29,7 @@ from windlass.plugin.isolation.startup import HungError, call_with_deadline
 from windlass.plugin.loading.dependencies import NOT_LISTED
 from windlass.plugin.loading.in_use import read_in_use
 from windlass.plugin.loading.manager import PluginManager
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
+from windlass.plugin.loading.records import OWN_DISTRIBUTION, PluginState
 from windlass.plugin.loading.trials import find_driver_mistakes, find_route_mistakes, with_option_checks
 from windlass.store.interface import Store
 from windlass.version import is_core_alone, needs_full_install
@@ -272,6 +272,9 @@ def trace(data_dir: DataDir, config_path: Path | None) -> None:
     manager.inventory()
     rows = [(call.hook, call.plugin, f"{call.seconds * 1000:.1f} ms", call.outcome) for call in manager.calls]
     _show([("HOOK", "PLUGIN", "TOOK", "RETURNED"), *rows])
+    for record in manager.records.values():
+        if record.state is PluginState.FAILED:
+            click.echo(f"warning: {record.describe()}", err=True)
 
 
 @plugins.command("new")

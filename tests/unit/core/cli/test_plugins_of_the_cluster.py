@@ -78,3 +78,10 @@ def test_an_installation_is_checked_without_the_cluster(tmp_path, monkeypatch):
 def test_the_remembered_directory_is_traced(tmp_path):
     (tmp_path / "windlass.toml").write_text("")
     assert ["register_runtimes", "toy"] in [line.split()[:2] for line in run("trace").output.splitlines()]
+
+
+def test_a_trace_warns_about_a_plugin_that_has_not_loaded(tmp_path):
+    (tmp_path / "plugins/bad.py").write_text(BROKEN)
+    result = run("trace")
+    assert result.exit_code == 0
+    assert result.stderr.startswith("warning: plugin bad")

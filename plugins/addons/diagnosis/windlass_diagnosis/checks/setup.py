@@ -69,6 +69,8 @@ def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
     if "hostPath" in volume:
         fix = f"Create {volume['hostPath']['path']} on the node, or correct the volume's `path` and `type`."
         return Problem("MountFailed", cause, fix, evidence, grace_seconds=RETRY_SECONDS)
+    if "persistentVolumeClaim" in volume:
+        evidence.append(f"the volume uses the claim {volume['persistentVolumeClaim']['claimName']}")
     remedy = storage_fix(message, "Correct the volume, or make its storage available on that node.")
     fix = f"{remedy} {command('describe', pod)} shows all attempts."
     return Problem("MountFailed", cause, fix, evidence, grace_seconds=CLUSTER_SECONDS)

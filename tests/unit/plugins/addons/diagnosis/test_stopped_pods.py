@@ -30,7 +30,8 @@ RUNNING = {"running": {"startedAt": ago(5)}}
 
 async def explain(*states, unready_seconds=60, event_seconds=5, reason="FailedMount"):
     names = [f"c{number}" for number in range(len(states))]
-    spec = {"nodeName": "a", "containers": [{"name": name} for name in names], "volumes": [{"name": "data"}]}
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data-db-0"}}
+    spec = {"nodeName": "a", "containers": [{"name": name} for name in names], "volumes": [volume]}
     status = {
         "conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": ago(unready_seconds)}],
         "containerStatuses": [{"name": name, "state": state} for name, state in zip(names, states, strict=True)],
@@ -48,6 +49,7 @@ async def test_a_missing_volume_is_reported_with_its_fix(state, event_seconds):
     (problem,) = await explain(state, event_seconds=event_seconds)
     assert (problem.reason, problem.cause) == ("MountFailed", "Volume data cannot be mounted.")
     assert "To start empty, delete the claim and its pods." in problem.fix
+    assert problem.evidence[-1] == "the volume uses the claim data-db-0"
 
 
 async def test_a_failed_sandbox_is_reported():

@@ -14,6 +14,7 @@ APP = OK | {"app runs": "new"}
 STARTED = {"app started": "yes"}
 OLD_NAME = OK | DATA | {"db sees /data": "rows", "volume new": ""}
 NEW_NAME = OK | DATA | {"db sees /data": "db", "volume new": "db", "db started": "yes"}
+LEFT_BEHIND = NEW_NAME | {"app sees /data": "rows"}
 RENAME = "rename"
 NEW_KEY = "new key"
 EDITS = {
@@ -46,6 +47,13 @@ def test_the_kept_seeds_still_give_the_recorded_steps():
         ({}, "compose start", FAILED, FAILED, OK),
         ({}, "compose start", FAILED | RAN, FAILED | RAN, OK | RAN),
         ({"on_volume": DATA, RENAME: DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | {"volume data": ""}),
+        (
+            {"on_volume": DATA, RENAME: DATA},
+            "compose up -d",
+            LEFT_BEHIND,
+            LEFT_BEHIND | STARTED | {"app sees /data": "db"},
+            LEFT_BEHIND | STARTED | {"app sees /data": "other"},
+        ),
         ({"compose up": DATA, RENAME: DATA}, "compose up -d", OLD_NAME, OLD_NAME, NEW_NAME),
         ({"compose up": DATA, NEW_KEY: DATA, RENAME: DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | FAILED),
         ({"on_volume": DATA, RENAME: DATA}, "compose up -d", NEW_NAME, NEW_NAME, NEW_NAME | {"volume new": "other"}),

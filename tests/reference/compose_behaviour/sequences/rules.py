@@ -183,9 +183,10 @@ def _edited_names(one):
 def _new_name_applies_at_once(one):
     new = _unnoticed_name(one)
     files = one.compose[-1].get(new)
-    is_unused = files == "" or files != one.compose[-1].get("db sees /data", files)
+    seen = [value for key, value in one.compose[-1].items() if key.endswith(" sees /data")]
+    is_left_out = files == "" or any(value != files for value in seen)
     has_task_used_old = "task ran" in one.compose[-1] and "rows" not in (files or "")
-    if files is None or not (is_unused or has_task_used_old):
+    if files is None or not (is_left_out or has_task_used_old):
         return False
     before, after = one.windlass[-2:]
     service, _, fact = one.key.partition(" ")

@@ -41,6 +41,7 @@ from windlass_kinds.rules.remote_volumes import (
 )
 from windlass_kinds.rules.snapshots import CONTENT_FINALIZER, IS_DEFAULT, RESTORED_CONTENT
 from windlass_kinds.rules.storage_classes import is_default_class
+from windlass_kinds.rules.unsent_writes import unsent_writes
 from windlass_kinds.rules.volume_attaching import attachment_name, driver_of, is_attach_required, node_ids, unique_name
 from windlass_kinds.rules.volume_matching import (
     claim_ref,
@@ -109,4 +110,5 @@ __all__ = [
     "storage_class_of",
     "storage_of",
     "unique_name",
+    "unsent_writes",
 ]

@@ -103,4 +103,4 @@ def _check_backup(request: AdmissionRequest, backup: ObjView) -> None:
 def _count_open_requests(request: AdmissionRequest) -> int:
     backups = request.reader.list(names.BACKUPS.qualified, request.namespace)
     requested = [backup for backup in backups if not any(_system_marks(backup))]
-    return len([backup for backup in requested if names.phase_of(backup) != names.Phase.SUCCEEDED])
+    return len([backup for backup in requested if not names.is_stored(backup)])

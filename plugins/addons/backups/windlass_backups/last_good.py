@@ -7,9 +7,9 @@ from datetime import datetime
 from windlass import Obj, ObjView
 from windlass.clock import is_future
 from windlass.objects import annotations_of
-from windlass_backups.names import GROUP, MOVED_FROM, OTHER_WRITER, Phase, phase_of
+from windlass_backups.names import GROUP, MOVED_FROM, OTHER_WRITER, Phase, is_incomplete, is_stored, phase_of
 from windlass_backups.ordering import order_of, time_of
-from windlass_backups.wording import describe_backup
+from windlass_backups.wording import INCOMPLETE_ADVICE, describe_backup
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,8 @@ def last_good(backups: Iterable[Obj], claim: ObjView | None, now: datetime) -> L
 
     `claim` is the claim that has that name now, if there is one.
     """
-    good = sorted((backup for backup in backups if phase_of(backup) == Phase.SUCCEEDED), key=order_of, reverse=True)
+    latest_first = sorted(filter(is_stored, backups), key=order_of, reverse=True)
+    good = [backup for backup in latest_first if phase_of(backup) == Phase.SUCCEEDED]
     if not good:
         return None
     # Prefer this cluster's backups, and then those with a reliable order. Among equals, the latest stays first.
@@ -38,6 +39,9 @@ def last_good(backups: Iterable[Obj], claim: ObjView | None, now: datetime) -> L
     if good[0] is not chosen:
         cause = "another cluster wrote it" if _other_writer(good[0]) else "a wrong clock has dated it"
         warnings.append(f"{describe_backup(good[0], now)} is not used, because {cause}")
+    incomplete = next(filter(is_incomplete, latest_first), None)
+    if incomplete and order_of(incomplete) > order_of(chosen):
+        warnings.append(f"{describe_backup(incomplete, now)} is later, but incomplete; {INCOMPLETE_ADVICE}")
     return LastGood(chosen, warnings, _objection(chosen, others, now))
 
 

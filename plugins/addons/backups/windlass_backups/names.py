@@ -64,6 +64,9 @@ class Method(StrEnum):
 ON_NODE = frozenset({Phase.ASSIGNED, Phase.RUNNING})
 FINISHED = frozenset({Phase.SUCCEEDED, Phase.FAILED})
 
+UNSENT_WRITES = "UnsentWrites"
+"""The reason of a task or a move that has failed because a node has files that the claim's server lacks."""
+
 MAX_MESSAGE_CHARACTERS = 2000
 HEARTBEAT_SECONDS = 30
 """A node writes `status.heartbeatTime` of each of its tasks at least this often, also of those that wait their turn."""
@@ -72,6 +75,17 @@ HEARTBEAT_SECONDS = 30
 def phase_of(task: ObjView) -> Phase:
     """Return the phase of a VolumeBackup or VolumeRestore."""
     return Phase((task.get("status") or {}).get("phase") or Phase.PENDING)
+
+
+def is_incomplete(backup: ObjView) -> bool:
+    """Return whether a backup has failed only because of unsent files. The repository has all the others."""
+    status = backup.get("status") or {}
+    return phase_of(backup) == Phase.FAILED and status.get("reason") == UNSENT_WRITES and "snapshotID" in status
+
+
+def is_stored(backup: ObjView) -> bool:
+    """Return whether a backup can be restored by its name: it is good, or incomplete."""
+    return phase_of(backup) == Phase.SUCCEEDED or is_incomplete(backup)
 
 
 def temporary_name(task: ObjView) -> str:

@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 
 from windlass import ObjView
 from windlass.clock import parse_rfc3339
-from windlass_backups.names import Phase, phase_of
+from windlass_backups.names import is_stored
 
 
 def distance(moment: datetime, now: datetime) -> timedelta:
@@ -19,8 +19,8 @@ def distance(moment: datetime, now: datetime) -> timedelta:
 
 
 def time_of(backup: ObjView) -> datetime:
-    """Return the point in time of a good backup, when another one failed, or else when it was created."""
-    field = "pointInTime" if phase_of(backup) == Phase.SUCCEEDED else "completionTime"
+    """Return the point in time of a stored backup, when another one failed, or else when it was created."""
+    field = "pointInTime" if is_stored(backup) else "completionTime"
     return parse_rfc3339((backup.get("status") or {}).get(field) or backup["metadata"]["creationTimestamp"])
 
 

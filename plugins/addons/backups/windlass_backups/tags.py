@@ -10,7 +10,7 @@ from windlass.clock import rfc3339
 from windlass.objects import labels_of
 from windlass_backups.kinds.backup import VolumeBackup
 from windlass_backups.kinds.tasks import NAME_PATTERN
-from windlass_backups.names import BACKUPS, IMPORTED, SCHEDULED, Phase
+from windlass_backups.names import BACKUPS, IMPORTED, SCHEDULED, UNSENT_WRITES, Phase
 from windlass_backups.restic.repository import Snapshot
 
 CLUSTER = "cluster"
@@ -20,6 +20,8 @@ CLAIM = "claim"
 NAME = "name"
 IS_SCHEDULED = "scheduled"
 STATUS = "status"
+INCOMPLETE = "incomplete"
+"""Only an incomplete backup has this tag. The value is its message."""
 STATUS_FIELDS = ("claim", "method", "node", "volumeName", "pointInTime", "sequence", "pauseMilliseconds")
 MAX_STATUS_CHARACTERS = 16 * 1024  # a tag is an argument of restic
 
@@ -42,8 +44,13 @@ def tags_of(backup: ObjView) -> dict[str, str]:
     }
 
 
+def incomplete_status(message: str) -> Obj:
+    """Return the fields by which the status of an incomplete backup differs from that of a good one."""
+    return {"phase": str(Phase.FAILED), "reason": UNSENT_WRITES, "message": message}
+
+
 def backup_of(snapshot: Snapshot, repository_name: str) -> Obj | None:
-    """Return the successful VolumeBackup that a snapshot stands for, or None if its tags do not describe one."""
+    """Return the VolumeBackup that a snapshot stands for, or None if its tags do not describe one."""
     try:
         backup = _describe(snapshot, repository_name)
         VolumeBackup().load(backup)
@@ -71,6 +78,8 @@ def _describe(snapshot: Snapshot, repository_name: str) -> Obj:
         "pointInTime": kept["pointInTime"],
         "completionTime": rfc3339(snapshot.time),
     }
+    if INCOMPLETE in tags:
+        status |= incomplete_status(tags[INCOMPLETE])
     return {
         "apiVersion": BACKUPS.api_version,
         "kind": "VolumeBackup",

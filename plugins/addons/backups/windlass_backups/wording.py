@@ -1,15 +1,17 @@
 """Backups and tasks in the words of commands, reports and moves. Pure."""
 
+from collections.abc import Mapping
 from datetime import datetime
 
 from windlass import Obj, ObjView
 from windlass.clock import is_future
-from windlass_backups.names import Phase, phase_of
+from windlass_backups.names import is_stored
 from windlass_backups.ordering import time_of
 
 UNITS = ((2 * 86400, 86400, "days"), (7200, 3600, "h"), (120, 60, "min"))
 """For each unit: the age in seconds from which it is used, its length in seconds, and its name."""
 DISCARD_ADVICE = "`windlass why -A` lists the old copies of moved claims, which `windlass volumes discard` deletes"
+INCOMPLETE_ADVICE = "`windlass volumes restore --backup` restores what it has"
 FREE_SPACE_ADVICE = f"Free some space: {DISCARD_ADVICE}"
 
 
@@ -26,7 +28,7 @@ def describe_backup(backup: ObjView, now: datetime) -> str:
     """Return a backup's name, point in time, age and size."""
     taken = time_of(backup)
     details = f"{age_text(now, taken)} in the future" if is_future(taken, now) else f"{age_text(taken, now)} ago"
-    if phase_of(backup) == Phase.SUCCEEDED:
+    if is_stored(backup):
         details += f", {mebibytes(backup['status'].get('sizeBytes', 0))}"
     return f"backup {backup['metadata']['name']} of {taken:%Y-%m-%d %H:%M:%S} UTC ({details})"
 
@@ -43,6 +45,14 @@ def describe_task(task: Obj) -> str:
     if status.get("message"):
         words.append(f": {status['message']}")
     return "".join(words)
+
+
+def describe_unsent(claim_name: str, unsent: Mapping[str, str]) -> str:
+    """Return what the nodes report about a claim's unsent files, or '' if there are none."""
+    if not unsent:
+        return ""
+    reports = " ".join(f"Node {node}: {sentence.removesuffix('.')}." for node, sentence in sorted(unsent.items()))
+    return f"claim {claim_name} has files that its server lacks. {reports}"
 
 
 def mebibytes(size_bytes: int) -> str:

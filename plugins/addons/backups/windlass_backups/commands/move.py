@@ -17,12 +17,12 @@ from windlass_backups.commands.earlier_moves import completed_move, is_for, runn
 from windlass_backups.commands.moving import Group, find_groups, run_moves
 from windlass_backups.last_good import last_good
 from windlass_backups.lookups import by_name, find, items
-from windlass_backups.moves.model import is_old_copy
+from windlass_backups.moves.model import LEFT_UNSENT, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES
 from windlass_backups.state import backups_of
-from windlass_backups.wording import describe_backup
+from windlass_backups.wording import describe_backup, describe_unsent
 from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME
-from windlass_kinds.objects.volumes import PROVISIONED_BY, is_remote
+from windlass_kinds.objects.volumes import PROVISIONED_BY, is_remote, unsent_writes
 
 PROBE_SECONDS = 2.0
 
@@ -39,7 +39,7 @@ PROBE_SECONDS = 2.0
     "--force",
     is_flag=True,
     help="Ignore PodDisruptionBudgets, and delete pods that no controller replaces. "
-    "With --from-backup, accept a running node and an empty backup.",
+    "With --from-backup, accept a running node, an empty backup, and files that a node has not uploaded.",
 )
 @session.timeout_option
 @session.namespace_option
@@ -168,6 +168,9 @@ async def _describe_losses(client: Client, groups: Sequence[Group]) -> str:
             subject = f"claim {group.namespace}/{name}"
             if group.node:
                 subject += f" on node {group.node}"
+            unsent = describe_unsent(name, unsent_writes(claim))
+            if unsent:
+                lines.append(f"warning: {unsent}")
             chosen = last_good(backups_of(name, backups), claim, now)
             if chosen is None:
                 lines.append(f"{subject} has no good backup")
@@ -186,12 +189,17 @@ def _confirm(node: str, losses: str) -> None:
 
 @click.command()
 @click.argument("volume_name", metavar="VOLUME")
+@click.option("--force", is_flag=True, help="Also if a node had files for it that its server lacked.")
 @session.connected
-async def discard(*, client: Client, volume_name: str) -> None:
+async def discard(*, client: Client, volume_name: str, force: bool) -> None:
     """Delete the old copy that a move has left, and its data. `windlass why -A` lists such copies."""
     volume = await find(client, PERSISTENTVOLUMES, volume_name)
     if volume is None or not is_old_copy(volume):
         raise WindlassError(f"PersistentVolume {volume_name} is not the old copy of a moved claim, and was not deleted")
+    unsent = annotations_of(volume).get(LEFT_UNSENT)
+    if unsent and not force:
+        advice = "Copy what you need from that node, and pass --force"
+        raise WindlassError(f"PersistentVolume {volume_name} was not deleted. At its move, {unsent} {advice}")
     # With Retain, deleting the object would leave the data on the node.
     await client.update(
         PERSISTENTVOLUMES, {**volume, "spec": {**volume["spec"], "persistentVolumeReclaimPolicy": "Delete"}}

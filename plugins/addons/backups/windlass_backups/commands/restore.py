@@ -17,7 +17,7 @@ from windlass_backups.commands.moving import move_request, run_moves
 from windlass_backups.docker_volumes import moving_in
 from windlass_backups.last_good import last_good
 from windlass_backups.lookups import find, items
-from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, phase_of
+from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, is_incomplete, is_stored, phase_of
 from windlass_backups.state import backups_of
 from windlass_backups.storage_classes import access_modes_in
 from windlass_backups.wording import describe_backup, describe_task
@@ -107,8 +107,10 @@ async def _named_backup(client: Client, namespace: str, claim: str, backup_name:
     backup = await find(client, BACKUPS, backup_name, namespace)
     if backup is None or backup["spec"]["claimName"] != claim:
         raise WindlassError(f"claim {claim} has no backup {backup_name}; {advice}")
-    if phase_of(backup) != Phase.SUCCEEDED:
+    if not is_stored(backup):
         raise WindlassError(f"backup {backup_name} is {phase_of(backup)}, and cannot be restored; {advice}")
+    if is_incomplete(backup):
+        click.echo(f"warning: backup {backup_name}: {backup['status']['message']}", err=True)
     return backup
 
 

@@ -25,14 +25,24 @@ from windlass_backups.names import (
     ON_NODE,
     SCHEDULED,
     TASK,
+    UNSENT_WRITES,
     Method,
     Phase,
+    is_incomplete,
     phase_of,
     temporary_name,
 )
 from windlass_backups.ordering import distance, next_sequence, order_of, time_of
 from windlass_backups.state import choose_repository
-from windlass_kinds.objects.volumes import GRANTED_TO, READ_WRITE_ONCE_POD, is_bound, storage_class_of, storage_of
+from windlass_backups.wording import describe_unsent
+from windlass_kinds.objects.volumes import (
+    GRANTED_TO,
+    READ_WRITE_ONCE_POD,
+    is_bound,
+    storage_class_of,
+    storage_of,
+    unsent_writes,
+)
 
 PREPARATION = {
     Method.COPY: timedelta(minutes=5),
@@ -95,7 +105,7 @@ class Backups(TaskLoop):
 
     async def _trim_failures(self, key: str, backups: list[Obj]) -> float | None:
         """Delete old failures. Return the seconds until the others expire, or None if they do not."""
-        failures = sorted((backup for backup in backups if phase_of(backup) == Phase.FAILED), key=order_of)
+        failures = sorted(filter(_has_failed_without_data, backups), key=order_of)
         now = self.cluster.clock.now()
         surplus = failures[:-KEPT_FAILURES]
         expired = [
@@ -176,7 +186,7 @@ class Backups(TaskLoop):
         stored = {
             other["spec"]["claimName"]
             for other in self.tasks.list(namespace)
-            if status_of(other).get("repository") == name and phase_of(other) != Phase.FAILED
+            if status_of(other).get("repository") == name and not _has_failed_without_data(other)
         }
         if backup["spec"]["claimName"] not in stored and len(stored) >= spec["maxClaimsPerNamespace"]:
             raise FailedError("LimitExceeded", f"the namespace has reached maxClaimsPerNamespace of {name}")
@@ -251,6 +261,9 @@ class Backups(TaskLoop):
             await cluster.client.update(BACKUPS, backup, subresource="status")
             await snapshots.run_after(cluster, commands)
             raise FailedError("Interrupted", "the manager was interrupted while it took the snapshot")
+        unsent = describe_unsent(claim["metadata"]["name"], unsent_writes(claim))
+        if unsent:  # the node sees only the clone, which reports none
+            raise FailedError(UNSENT_WRITES, unsent)
         placement.node_for(volume, (), cluster.nodes.list())  # raises if the volume's node is lost
         class_name = placement.snapshot_class_for(claim, volume, cluster.snapshot_classes.list())
         # Recorded first, so that the next manager runs the `after` commands if this one dies.
@@ -291,6 +304,11 @@ class Backups(TaskLoop):
 
     def _writing_nodes(self, backup: Obj) -> set[str]:
         return placement.writing_nodes(self._users(*claim_key(backup)), backup["spec"]["claimName"])
+
+
+def _has_failed_without_data(backup: Obj) -> bool:
+    """Return False for an incomplete backup, which takes space in the repository until retention deletes it."""
+    return phase_of(backup) == Phase.FAILED and not is_incomplete(backup)
 
 
 async def _wait_for_turn(_backup: Obj) -> None:

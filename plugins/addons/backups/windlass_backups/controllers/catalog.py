@@ -11,7 +11,7 @@ from datetime import datetime
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_backups.controllers.retention import has_expired, kept_ids, snapshot_id
-from windlass_backups.names import FINISHED, IMPORTED, OTHER_WRITER, Phase, phase_of
+from windlass_backups.names import FINISHED, IMPORTED, OTHER_WRITER, is_stored, phase_of
 
 MAX_NAME_PREFIX = 240
 
@@ -52,7 +52,7 @@ class CatalogPlan:
 
 def represented_id(backup: ObjView) -> str:
     """Return the snapshot that a VolumeBackup stands for, or '' if it has none."""
-    if phase_of(backup) == Phase.SUCCEEDED:
+    if is_stored(backup):
         return str(backup["status"].get("snapshotID", ""))
     return annotations_of(backup).get(IMPORTED, "")
 

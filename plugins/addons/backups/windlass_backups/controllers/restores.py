@@ -30,6 +30,8 @@ from windlass_backups.names import (
     RESTORES,
     Phase,
     awaits_backup,
+    is_incomplete,
+    is_stored,
     own_selector,
     phase_of,
     temporary_name,
@@ -191,9 +193,9 @@ class Restores(TaskLoop):
         if backup is None:
             raise NotYetError("BackupNotFound", f"VolumeBackup {name} does not exist. See `windlass volumes list`")
         status: Obj = status_of(backup)
-        if phase_of(backup) == Phase.FAILED:
+        if phase_of(backup) == Phase.FAILED and not is_incomplete(backup):
             raise FailedError("BackupFailed", f"VolumeBackup {name} has failed. Create the claim from another one")
-        if phase_of(backup) != Phase.SUCCEEDED:
+        if not is_stored(backup):
             raise NotYetError("WaitingForBackup", f"VolumeBackup {name} has not finished")
         placement.check_file_system(claim)
         # The files can exceed the original claim: they may be sparse, and not every volume enforces its size.

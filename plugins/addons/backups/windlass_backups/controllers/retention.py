@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from windlass import Obj, ObjView
 from windlass.clock import is_future
 from windlass.objects import labels_of
-from windlass_backups.names import SCHEDULED
+from windlass_backups.names import SCHEDULED, is_incomplete
 from windlass_backups.ordering import order_of, time_of
 
 PERIODS = {"hourly": "%Y%j%H", "daily": "%Y%j", "weekly": "%G%V", "monthly": "%Y%m"}
@@ -14,7 +14,7 @@ KEPT_INCARNATIONS = 3
 
 
 def snapshot_id(backup: ObjView) -> str:
-    """Return the ID of a good backup's snapshot."""
+    """Return the ID of a stored backup's snapshot."""
     return str(backup["status"]["snapshotID"])
 
 
@@ -26,6 +26,13 @@ def has_expired(backups: Sequence[Obj], retention: ObjView, steady_now: datetime
 
 def kept_ids(backups: Sequence[Obj], retention: ObjView, now: datetime) -> set[str]:
     """Return the snapshots to keep, which include the last good one. `backups` are one claim's, oldest upload first."""
+    good = [backup for backup in backups if not is_incomplete(backup)]
+    incomplete_ids = {snapshot_id(backup) for backup in backups if is_incomplete(backup)}
+    # A good backup pushes out an incomplete one, but never the reverse.
+    return _select(good, retention, now) | (_select(backups, retention, now) & incomplete_ids)
+
+
+def _select(backups: Sequence[Obj], retention: ObjView, now: datetime) -> set[str]:
     newest_first = sorted(backups, key=order_of)[::-1]
     # What a node with a wrong clock has dated in the future must not take the place of the latest backups.
     past = [backup for backup in newest_first if not is_future(time_of(backup), now)]

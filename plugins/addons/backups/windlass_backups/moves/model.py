@@ -13,6 +13,8 @@ GATE = f"{GROUP}/move"
 FINALIZER = f"{GROUP}/move"
 OLD_COPY = f"{GROUP}/old-copy-on"
 """Annotation of the PersistentVolume that a claim had before a move. The value is its node."""
+LEFT_UNSENT = f"{GROUP}/left-unsent"
+"""Annotation of an old copy: the unsent files that its claim reported when a forced move replaced it."""
 
 
 class MovePhase(StrEnum):

@@ -17,7 +17,7 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, P
 from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted
 from windlass_backups import names
 from windlass_backups.last_good import last_good
-from windlass_backups.moves import objects
+from windlass_backups.moves import objects, unsent
 from windlass_backups.moves.class_change import check_class, staying_node, wanted_claim
 from windlass_backups.moves.model import (
     FINALIZER,
@@ -103,6 +103,7 @@ def _begin(view: View) -> Plan:
         if phase_of(other) not in FINISHED and any(entry["claimName"] in group for entry in volumes_of(other)):
             raise MoveFailedError("AlreadyMoving", f"VolumeMove {other['metadata']['name']} is moving the claim")
     _check_pods(view, group, target)
+    unsent.check_before_start(view, group)
     entries = [_entry(view, name) for name in group]
     # A known target is filled before the scheduler confirms it, which it may not do until the pods have stopped.
     return view.enter(
@@ -134,7 +135,7 @@ def _entry(view: View, claim_name: str) -> Obj:
         return entry | {"backupName": objects.name_for(view.move, claim_name, "last")}
     name = view.move["spec"].get("backupName")
     if name:
-        if names.phase_of(view.backups.get(name, {})) != Phase.SUCCEEDED:
+        if not names.is_stored(view.backups.get(name, {})):
             raise MoveFailedError("NoBackup", f"VolumeBackup {name} does not exist or has not succeeded")
         return entry | {"backupName": name}
     chosen = last_good(backups_of(claim_name, view.backups.values()), claim, view.now)
@@ -219,12 +220,20 @@ def _prepare_from_backup(view: View) -> Plan | None:
 
 def _stop(view: View) -> Plan:
     pods = [pod for pod in view.inventory.pods_of(view.claim_names) if not is_gated(pod)]
-    return view.stop(pods) if pods else view.enter(MovePhase.COPYING)
+    if not pods:
+        return view.enter(MovePhase.COPYING)
+    plan = unsent.wait_for_pods(view, pods)
+    return view.stop(pods) if plan is None else plan
 
 
 def _copy(view: View) -> Plan:
     move = view.move
     entries = volumes_of(view.move)
+    # Files that arrive once the last backup has begun may not be in it, so from then on there is no point in waiting.
+    if not is_live(move) or not any(entry["backupName"] in view.backups for entry in entries):
+        plan = unsent.wait_for_uploads(view, view.phase_seconds)
+        if plan is not None:
+            return plan
     # A required target was filled without the scheduler, which must still confirm that the pods fit there.
     is_placed = view.placement and view.placement["spec"].get("nodeName")
     if not is_live(move) and _required_node(view) and not is_placed:
@@ -233,21 +242,27 @@ def _copy(view: View) -> Plan:
     if plan is not None:
         return plan
     if is_live(move):
-        for pod in view.inventory.pods_of(view.claim_names):
-            if not is_gated(pod):
-                text = f"pod {pod['metadata']['name']} started during the move, and could write after the last backup"
-                raise MoveFailedError("PodStarted", text)
-        last = [objects.backup(move, entry["claimName"], entry["backupName"]) for entry in entries]
-        plan = _run_tasks(view, last)
+        plan = _take_last_backups(view)
         if plan is not None:
             return plan
     plan = _run_tasks(view, [objects.restore(move, entry) for entry in entries])
     if plan is not None:
         return plan
+    unsent.check_uploaded(view)
     holder = _remote_holder(view)
     if holder:
         return view.wait("Releasing", f"waiting for pod {holder} to write the last files and release the new volume")
     return view.enter(MovePhase.SWITCHING, volumes=[_with_new_claim(view, entry) for entry in entries])
+
+
+def _take_last_backups(view: View) -> Plan | None:
+    for pod in view.inventory.pods_of(view.claim_names):
+        if not is_gated(pod):
+            text = f"pod {pod['metadata']['name']} started during the move, and could write after the last backup"
+            raise MoveFailedError("PodStarted", text)
+    unsent.check_uploaded(view)
+    last = [objects.backup(view.move, entry["claimName"], entry["backupName"]) for entry in volumes_of(view.move)]
+    return _run_tasks(view, last)
 
 
 def _remote_holder(view: View) -> str:

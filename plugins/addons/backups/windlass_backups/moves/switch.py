@@ -6,10 +6,12 @@ from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_backups import names
-from windlass_backups.moves.model import OLD_COPY, MovePhase, is_gated, volumes_of
+from windlass_backups.moves.model import LEFT_UNSENT, OLD_COPY, MovePhase, is_gated, volumes_of
 from windlass_backups.moves.objects import name_for
 from windlass_backups.moves.steps import MoveFailedError, Plan, View, Write, finalizers_of, with_finalizers
-from windlass_kinds.objects.volumes import claim_ref, is_bound
+from windlass_backups.moves.unsent import check_uploaded
+from windlass_backups.wording import describe_unsent
+from windlass_kinds.objects.volumes import claim_ref, is_bound, unsent_writes
 
 CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
 
@@ -20,6 +22,8 @@ def plan_switch(view: View) -> Plan:
     found = [_old_claim(view, entry) for entry in entries]
     old_claims = [claim for claim in found if claim]
     is_untouched = len(old_claims) == len(entries) and not any(map(is_being_deleted, old_claims))
+    if is_untouched:
+        check_uploaded(view)
     for plan in (_reserve_new(view, may_fail=is_untouched), _retain_old(view)):
         if plan:
             return plan
@@ -56,8 +60,12 @@ def _retain_old(view: View) -> Plan:
         volume = view.inventory.volumes.get(entry["oldVolume"])
         if volume is None:
             continue
-        if OLD_COPY not in annotations_of(volume) or volume["spec"]["persistentVolumeReclaimPolicy"] != "Retain":
-            annotations = {**annotations_of(volume), OLD_COPY: view.move["status"].get("sourceNode", "")}
+        annotations = {**annotations_of(volume), OLD_COPY: view.move["status"].get("sourceNode", "")}
+        unsent = describe_unsent(entry["claimName"], unsent_writes(_old_claim(view, entry) or {}))
+        if unsent:
+            annotations[LEFT_UNSENT] = unsent
+        is_marked = annotations.keys() == annotations_of(volume).keys()
+        if not is_marked or volume["spec"]["persistentVolumeReclaimPolicy"] != "Retain":
             metadata = {**volume["metadata"], "annotations": annotations}
             spec = {**volume["spec"], "persistentVolumeReclaimPolicy": "Retain"}
             writes.append(Write("update", PERSISTENTVOLUMES, {**volume, "metadata": metadata, "spec": spec}))

@@ -14,12 +14,13 @@ from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
 from windlass_backups.copying.mirror import consistent_mirror
 from windlass_backups.copying.rclone import is_rclone_mount
-from windlass_backups.names import Method
+from windlass_backups.names import MAX_MESSAGE_CHARACTERS, Method
 from windlass_backups.node import footprint
 from windlass_backups.node.commands import Commands
 from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task
 from windlass_backups.restic.repository import Repository
+from windlass_backups.wording import describe_unsent
 
 MAX_PAUSE_SECONDS = 30.0
 
@@ -35,6 +36,7 @@ class Backups:
 
     async def back_up(self, task: Task, repository: Repository) -> Obj:
         """Upload the volume, and return what is added to the status. Raises WindlassError."""
+        await task.note_unsent_writes()  # a file that is sent during the copy may arrive too late for it
         if task.status["method"] == Method.SNAPSHOT:
             return await _upload(task, repository, task.directory(), {})
         if task.status["method"] == Method.COPY and not task.is_volume_used():
@@ -62,6 +64,7 @@ class Backups:
         mirroring = consistent_mirror(str(task.directory()), mirror, pause, spare_bytes, is_live=is_live)
         async with AsyncExitStack() as stack:
             copy = await disk.guard(stack.enter_async_context(mirroring), "NodeFull", "the copy of the volume")
+            await task.note_unsent_writes()
             if not is_live:
                 taken["pauseMilliseconds"] = round(copy.pause_seconds * 1000)
             return await _upload(task, repository, mirror, taken)
@@ -87,6 +90,11 @@ async def _upload(task: Task, repository: Repository, directory: Path, taken: Ob
     described = tags.tags_of({**task.obj, "status": {**task.status, **taken}})
     series = "/".join(described[name] for name in (tags.CLUSTER, tags.NAMESPACE, tags.CLAIM))
     described[footprint.TAG] = (await in_own_thread(footprint.measure, directory)).to_tag()
+    outcome: Obj = {}
+    if task.unsent:
+        message = f"it is stored, but incomplete: {describe_unsent(task.claim(), task.unsent)}"
+        described[tags.INCOMPLETE] = message[:MAX_MESSAGE_CHARACTERS]
+        outcome = tags.incomplete_status(described[tags.INCOMPLETE])
     upload = partial(repository.backup, directory, series=series, tags=described, progress=task.note_progress)
     if await in_own_thread(_is_directory, repository.url):
         disk = await Disk.of(task.node, Path(repository.url))
@@ -94,7 +102,7 @@ async def _upload(task: Task, repository: Repository, directory: Path, taken: Ob
     else:
         snapshot = await upload()
     task.note_progress(snapshot.size_bytes, snapshot.size_bytes)
-    return {**taken, "snapshotID": snapshot.id, "sizeBytes": snapshot.size_bytes}
+    return {**taken, **outcome, "snapshotID": snapshot.id, "sizeBytes": snapshot.size_bytes}
 
 
 def _is_directory(url: str) -> bool:

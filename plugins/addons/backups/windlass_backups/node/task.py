@@ -9,7 +9,7 @@ from typing import NoReturn
 
 from windlass import ApiError, Obj, Resource, WindlassError
 from windlass.aio import wait_event
-from windlass.apis.resources import SECRETS
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, SECRETS
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.objects import is_being_deleted
@@ -17,7 +17,7 @@ from windlass.plugin.node_workers import WorkerNode, is_holder_pod
 from windlass_backups.builtin_objects import has_ended, secret_data
 from windlass_backups.names import HEARTBEAT_SECONDS, MAX_MESSAGE_CHARACTERS, SECRET_NAMESPACE, Phase, node_secret_name
 from windlass_backups.restic.repository import Repository
-from windlass_kinds.objects.volumes import claim_of, claims_of
+from windlass_kinds.objects.volumes import claim_of, claims_of, unsent_writes
 
 RETRY_SECONDS = 1.0
 PROGRESS_SECONDS = 2.0
@@ -49,6 +49,8 @@ class Task:
         self.namespace: str = obj["metadata"]["namespace"]
         self.name = f"{resource.plural}/{self.namespace}/{obj['metadata']['name']}"
         self.status: Obj = obj["status"]
+        self.unsent: dict[str, str] = {}
+        """What `note_unsent_writes` has found, by node."""
         self._progress: Obj = {}
         self._progressed = asyncio.Event()
         self._pods_changed = asyncio.Event()
@@ -97,6 +99,15 @@ class Task:
             self.claim()
             await self._pods_changed.wait()
 
+    async def read_claim(self) -> Obj:
+        """Return the claim that the node opens, as the API has it now. Raises WindlassError."""
+        request = partial(self.node.client.get, PERSISTENTVOLUMECLAIMS, self.claim(), self.namespace)
+        return await self._with_retries(request)
+
+    async def note_unsent_writes(self) -> None:
+        """Add the files that the claim reports as unsent to `unsent`. Raises WindlassError."""
+        self.unsent |= unsent_writes(await self.read_claim())
+
     async def open_repository(self, cache: Path) -> Repository:
         """Return the repository, with the nodes' credential. Raises TaskError."""
         name = node_secret_name(self.status["repository"])
@@ -123,7 +134,7 @@ class Task:
             await self.report({})
 
     async def finish(self, phase: Phase, result: Obj) -> None:
-        """Report the result, unless the task is withdrawn."""
+        """Report the result, unless the task is withdrawn. The result of an incomplete backup has its own phase."""
         now = rfc3339(self.node.clock.now())
         with suppress(WithdrawnError):
             await self.report({"phase": phase, "completionTime": now, "reason": None, "message": None, **result})

@@ -86,6 +86,7 @@ async def test_only_a_volume_in_use_is_copied_first(monkeypatch, method, pods, s
     monkeypatch.setattr(backup, "_upload", AsyncMock(return_value="volume"))
     monkeypatch.setattr(backup.Backups, "_upload_mirror", AsyncMock(return_value="mirror"))
     task = task_on(node_with(HOLDER, *pods, mounted=[HOLDER]), method=method)
+    task.node.client = SimpleNamespace(get=AsyncMock(return_value={}))
     assert await backup.Backups(None, None).back_up(task, None) == source
 
 

@@ -17,6 +17,7 @@ RELEASE_0_3_0 = RELEASE.with_name("0.3.0")
 """Without the ZooKeeper snapshot, whose format is still that of 0.1.0."""
 RELEASE_0_4_0 = RELEASE.with_name("0.4.0")
 """Also without that snapshot. It is the first with encrypted Secrets (SQLite file version 2), and with `used.tar.gz`."""
+RELEASE_0_5_0 = RELEASE.with_name("0.5.0")
 CREDENTIALS = "windlass:fixture"
 REWRITTEN = (
     "rbac.authorization.k8s.io/clusterrole",

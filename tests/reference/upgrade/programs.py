@@ -10,7 +10,7 @@ from tests.support.environments import write_wheel
 
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
-PREVIOUS_RELEASE = "dffb7d60"
+PREVIOUS_RELEASE = "e11779a9"
 WRITTEN_BY_PIP = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json")
 
 

@@ -15,6 +15,7 @@ from windlass_cluster.images.busybox import IMAGE, busybox_archive
 pytestmark = [pytest.mark.root, pytest.mark.busybox, pytest.mark.nginx]
 WORKLOADS = Path(__file__).with_name("going_back.yaml")
 OPTIONS = ("--runtime", "process", "--node-name", "node1", "--node-ip", "198.18.78.1", "--ingress")
+RELEASE_0_4_0 = "dffb7d60"
 RELEASE_0_3_0 = "35ab9448"
 RELEASES_0_1_0 = ("2965eb88", "c9a3323")
 
@@ -43,7 +44,7 @@ def start(cluster, program):
     assert page(cluster) == ["started"]
 
 
-@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, RELEASE_0_3_0])
+@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, RELEASE_0_4_0, RELEASE_0_3_0])
 def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, tmp_path):
     previous = previous_windlass(outside, release)
     program = CURRENT

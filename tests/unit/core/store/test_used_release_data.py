@@ -34,7 +34,7 @@ class RecordedClock(SystemClock):
         return self._now
 
 
-@pytest.fixture(scope="module", params=[stored.RELEASE_0_4_0], ids=lambda path: path.name)
+@pytest.fixture(scope="module", params=[stored.RELEASE_0_4_0, stored.RELEASE_0_5_0], ids=lambda path: path.name)
 def release(request):
     return request.param
 
@@ -80,12 +80,12 @@ async def test_runs_keep_their_results(server):
 
 async def test_the_history_keeps_its_records(server, reported):
     served = await server.ok("GET", "/history.windlass.dev/v1/pods?namespace=default")
-    assert len(served["items"]) == 4
+    assert len(served["items"]) == len(reported["history"]["items"])
     assert list(stored.lost_values(reported["history"], served)) == []
 
 
 async def test_a_node_keeps_the_log_of_a_deleted_pod(data_dir, reported):
-    (record,) = (one for one in reported["history"]["items"] if one["deleted"])
+    (record,) = (one for one in reported["history"]["items"] if one["name"] == "deleted")
     archive = Archive(data_dir / "agent/node1/node_workers/history", RecordedClock(reported), 2 * MIB, 30)
     with closing(archive.database):
         reader = Reader(archive, record["uid"], "deleted", LogOptions())

@@ -2,10 +2,11 @@
 
 from typing import Any
 
-from windlass import AdmissionRequest, ForbiddenError, ObjView
+from windlass import AdmissionRequest, ForbiddenError, Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_admission.node_grants import changes_only_grant, grant_problem
 from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE, claims_of, needs_grant
+from windlass_kinds.rules.unsent_writes import UNSENT_PREFIX
 
 HOSTNAME = "kubernetes.io/hostname"
 RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
@@ -74,7 +75,7 @@ def check_content(request: AdmissionRequest, node: str) -> None:
 
 
 def check_claim(request: AdmissionRequest, node: str) -> None:
-    """Reject a node's changes to a claim, except for removing the node selection and reporting an expansion."""
+    """Reject a node's changes to a claim, except for its node selection, an expansion and its own unsent writes."""
     claim = request.obj
     old = request.old
     if claim is None or old is None:
@@ -82,8 +83,9 @@ def check_claim(request: AdmissionRequest, node: str) -> None:
     selected, was_selected = (annotations_of(obj).get(SELECTED_NODE) for obj in (claim, old))
     if request.subresource:
         is_own = was_selected == node or _is_used_on(node, old["metadata"]["name"], request)
-        allowed = is_own and selected == was_selected and _without_resize_fields(claim) == _without_resize_fields(old)
-        what = "update the resize status of its own claims"
+        protected = _protected_in_own_claim if is_own else _protected_in_any_claim
+        allowed = selected == was_selected and protected(claim, node) == protected(old, node)
+        what = "update the resize status of its own claims, and report its own unsent writes"
     else:
         allowed = was_selected == node and selected in (None, node)
         what = "remove its own selected-node annotation"
@@ -96,8 +98,19 @@ def _is_used_on(node: str, claim: str, request: AdmissionRequest) -> bool:
     return any(claim in dict(claims_of(pod)) for pod in pods if pod["spec"].get("nodeName") == node)
 
 
-def _without_resize_fields(claim: ObjView) -> ObjView:
-    return {key: value for key, value in (claim.get("status") or {}).items() if value and key not in RESIZE_FIELDS}
+def _protected_in_any_claim(claim: ObjView, node: str) -> tuple[Obj, list[ObjView]]:
+    """Return a status without the node's own unsent writes, which outlive its last pod."""
+    status = claim.get("status") or {}
+    fields = {key: value for key, value in status.items() if value and key != "conditions"}
+    conditions = [entry for entry in status.get("conditions") or () if entry.get("type") != UNSENT_PREFIX + node]
+    return fields, sorted(conditions, key=lambda entry: entry.get("type", ""))
+
+
+def _protected_in_own_claim(claim: ObjView, node: str) -> tuple[Obj, list[ObjView]]:
+    """Return the same, also without what an expansion writes. The unsent writes of other nodes remain."""
+    fields, conditions = _protected_in_any_claim(claim, node)
+    kept = {key: value for key, value in fields.items() if key not in RESIZE_FIELDS}
+    return kept, [entry for entry in conditions if entry.get("type", "").startswith(UNSENT_PREFIX)]
 
 
 def _without_selection(claim: ObjView) -> tuple[Any, ...]:

@@ -12,7 +12,8 @@ from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
 from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE, claims_of, is_claimed_by
-from windlass_kinds.rules.remote_volumes import holder_of, needs_grant, remote_class_of, secret_of_class
+from windlass_kinds.rules.remote_volumes import holder_of, is_remote, needs_grant, remote_class_of, secret_of_class
+from windlass_kinds.rules.unsent_writes import unsent_condition
 
 CONTENTS = "volumesnapshotcontents"
 ATTACHMENTS = "volumeattachments"
@@ -49,7 +50,7 @@ def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -
 def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
     """Allow reading and expanding the claims of the node's pods.
 
-    Also allow provisioning the claims for which the node was selected.
+    Also allow provisioning the claims for which the node was selected, and reporting its unsent writes.
     """
     verb = attributes.verb
     name = requested_name(attributes)
@@ -59,8 +60,27 @@ def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> b
     if verb == "patch":
         claim = reader.get("persistentvolumeclaims", namespace, name)
         is_expanding = attributes.subresource == "status" and _is_used(namespace, name, node, reader)
-        return claim is None or annotations_of(claim).get(SELECTED_NODE) == node or is_expanding
+        if claim is None or annotations_of(claim).get(SELECTED_NODE) == node or is_expanding:
+            return True
+        return attributes.subresource == "status" and _may_have_unsent_writes(claim, node, reader)
+    if verb == "get" and unsent_condition(reader.get("persistentvolumeclaims", namespace, name) or {}, node):
+        return True
     return verb in ("get", "list", "watch") and _is_used(namespace, name, node, reader)
+
+
+def _may_have_unsent_writes(claim: Mapping[str, Any], node: str, reader: ObjectReader) -> bool:
+    """Return whether a node without a pod of a claim may have its files. NodeRestriction allows only that report.
+
+    A fenced node returns after its pods were deleted, and no object records that it has used a shared volume.
+    """
+    if unsent_condition(claim, node):
+        return True
+    volume = reader.get("persistentvolumes", "", claim["spec"].get("volumeName") or "")
+    if volume is None or not is_remote(volume):
+        return False
+    # Only drivers that are plugins of Windlass report, so the claims of CSI drivers stay closed to other nodes.
+    driver = (volume["spec"].get("csi") or {}).get("driver", "")
+    return MADE_BY_NODE in annotations_of(volume) or driver.endswith(".windlass.dev")
 
 
 def _is_used(namespace: str, claim: str, node: str, reader: ObjectReader) -> bool:

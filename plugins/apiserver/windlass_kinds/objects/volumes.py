@@ -41,7 +41,17 @@ from windlass_kinds.rules.remote_volumes import (
 )
 from windlass_kinds.rules.snapshots import CONTENT_FINALIZER, IS_DEFAULT, RESTORED_CONTENT
 from windlass_kinds.rules.storage_classes import is_default_class
-from windlass_kinds.rules.unsent_writes import unsent_writes
+from windlass_kinds.rules.unsent_writes import (
+    ABANDONED,
+    SET_ASIDE,
+    STILL_OPEN,
+    UNKNOWN,
+    WAITING,
+    awaited_uploads,
+    unsent_condition,
+    unsent_patch,
+    unsent_writes,
+)
 from windlass_kinds.rules.volume_attaching import attachment_name, driver_of, is_attach_required, node_ids, unique_name
 from windlass_kinds.rules.volume_matching import (
     claim_ref,
@@ -57,6 +67,7 @@ from windlass_kinds.rules.volume_matching import (
 )
 
 __all__ = [
+    "ABANDONED",
     "BETA_CLASS",
     "BIND_COMPLETED",
     "BOUND_BY_CONTROLLER",
@@ -73,10 +84,15 @@ __all__ = [
     "REMOTE_CLASS",
     "RESTORED_CONTENT",
     "SELECTED_NODE",
+    "SET_ASIDE",
+    "STILL_OPEN",
     "STORAGE_PROVISIONER",
+    "UNKNOWN",
+    "WAITING",
     "WAIT_FOR_FIRST_CONSUMER",
     "annotations",
     "attachment_name",
+    "awaited_uploads",
     "claim_of",
     "claim_ref",
     "claims_of",
@@ -110,5 +126,7 @@ __all__ = [
     "storage_class_of",
     "storage_of",
     "unique_name",
+    "unsent_condition",
+    "unsent_patch",
     "unsent_writes",
 ]

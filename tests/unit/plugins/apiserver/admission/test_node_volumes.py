@@ -114,6 +114,28 @@ def test_a_node_changes_nothing_else_through_a_claims_status(new, old):
         write("persistentvolumeclaims", new, old, "status")
 
 
+def with_conditions(obj, *types):
+    return {**obj, "status": {"phase": "Bound", "conditions": [{"type": kind, "status": "True"} for kind in types]}}
+
+
+@pytest.mark.parametrize("obj", [claim("n2"), claim("n2", name="used")], ids=["without a pod", "with a pod"])
+def test_a_node_writes_only_its_own_unsent_writes(obj):
+    own = "unsent.windlass.dev/n1"
+    other = "unsent.windlass.dev/n10"
+    write("persistentvolumeclaims", with_conditions(obj, own, other), with_conditions(obj, other), "status")
+    write("persistentvolumeclaims", with_conditions(obj, other), with_conditions(obj, other, own), "status")
+    for new, old in (((own,), (own, other)), ((own, other), (own,))):
+        with pytest.raises(ForbiddenError, match="its own unsent writes"):
+            write("persistentvolumeclaims", with_conditions(obj, *new), with_conditions(obj, *old), "status")
+
+
+def test_a_node_without_a_pod_changes_no_other_condition():
+    with pytest.raises(ForbiddenError):
+        write(
+            "persistentvolumeclaims", with_conditions(claim("n2"), "Resizing"), with_conditions(claim("n2")), "status"
+        )
+
+
 def test_of_a_snapshot_content_a_node_writes_only_the_status_and_finalizers():
     def content(policy="Retain", made_by="n1", **metadata):
         return {"metadata": {"annotations": {MADE_BY: made_by}, **metadata}, "spec": {"deletionPolicy": policy}}

@@ -74,6 +74,8 @@ def reader():
         reader.put(VOLUMES, stored(f"made-{node}", annotations={MADE_BY: node}))
         reader.put(CONTENTS, stored(f"made-{node}", annotations={MADE_BY: node}))
         reader.put(ATTACHMENTS, stored(name, nodeName=node))
+    reported = {"conditions": [{"type": "unsent.windlass.dev/n1", "status": "True"}]}
+    reader.put(CLAIMS, stored("reported", "ns") | {"status": reported})
     return reader
 
 
@@ -133,6 +135,10 @@ LIMITED = [
     ("events", "ns/e", WRITE),
     ("events.events.k8s.io", "ns/e", WRITE),
     (CLAIMS, "ns/mine", READ),
+    (CLAIMS, "ns/reported", "get"),
+    (f"{CLAIMS}/status", "ns/reported", "patch"),
+    (CLAIMS, "ns/theirs-provisioned", ""),
+    (f"{CLAIMS}/status", "ns/theirs-provisioned", "patch"),  # NodeRestriction allows only the node's unsent writes
     (CLAIMS, "ns/mine-scratch", f"{READ} patch"),
     (CLAIMS, "ns/theirs", ""),
     (CLAIMS, "mine", "patch"),

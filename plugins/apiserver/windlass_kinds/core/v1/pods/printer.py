@@ -8,6 +8,7 @@ from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import age, since
 from windlass.apimachinery.types import Obj
+from windlass_kinds.rules.unsent_writes import awaited_uploads
 
 NONE = "<none>"
 TERMINAL_PHASES = frozenset({"Succeeded", "Failed"})
@@ -52,6 +53,8 @@ def summarize(pod: Obj) -> PodSummary:
         reason, ready = _sum_main(status, init_reason or reason, ready, count)
     else:
         reason = init_reason
+    if reason == "Completed" and awaited_uploads(pod):
+        reason = "WaitingForUpload"
     return PodSummary(ready, total, _with_deletion(pod, status, reason), count.restarts, count.last)
 
 

@@ -361,6 +361,7 @@ class HostAgent:
                 group.create_task(self.context.volumes.run(), name="volumes")
                 self.context.volumes.exclusive.fail_pod = self.pods.fail
                 self.context.volumes.fail_pod = self.pods.fail
+                self.context.volumes.unsent.fail_pod = self.pods.fail
                 group.create_task(self.context.volumes.exclusive.run(), name="volume-grants")
                 switching = self.context.volumes.switch_spares(self.context.runtime, self.pods.status)
                 group.create_task(switching, name="spares")

@@ -30,19 +30,21 @@ from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.resize.resizer import Resizer
 from windlass_hostagent.pods.starter import Starter
 from windlass_hostagent.pods.status.announcer import Announcer
-from windlass_hostagent.pods.status.pod import PodTermination, build_status
+from windlass_hostagent.pods.status.pod import PodTermination, build_status, with_awaited_uploads
 from windlass_hostagent.pods.status.reporter import StatusReporter
 from windlass_hostagent.pods.steps import claims, network, sandbox, teardown, volumes
 from windlass_hostagent.pods.steps.containers import CONFIG_ERROR
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
-from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
+from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, WRITES_SET_ASIDE, TerminationReason
+from windlass_hostagent.pods.volumes.unsent.pod_end import Uploads
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.core.v1.containers.restart_rules import has_own_policies
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.restart_limits import single_runs
+from windlass_kinds.rules.unsent_writes import awaited_uploads
 
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
@@ -51,6 +53,8 @@ ABANDON_SECONDS = 2.0
 
 A call that does not hang finishes undisturbed.
 """
+UPLOAD_SECONDS = 60.0
+"""How often a pod that waits for an upload is synced while nothing changes."""
 log = get_logger(__name__)
 
 
@@ -88,6 +92,9 @@ class PodWorker:
         self._cause = self._history.cause
         self._stopping: Deadline | None = None
         self._ending: PodTermination | None = None
+        self._awaited_uploads = ""
+        """Describes the files for which the pod's end waits."""
+        self._is_uploaded = False
         self._is_recovered = self._is_complete = self._is_retired = False
         self._wake = asyncio.Event()
         self._needs_sync = False
@@ -247,16 +254,14 @@ class PodWorker:
     async def _sync(self) -> float | None:
         """Sync the pod once. Return the seconds until the next sync, or None to wait for an event."""
         if self._deleted():
-            await self._delete()
-            return None
+            return await self._delete()
         if self._must_adopt() and not self._context.starts.request(self.pod):
             return await self._wait_for_start_slot()
         await self._observe()
         await self._resize()
         plan = self._plan()
         if self._must_finish(plan):
-            await self._finish(plan)
-            return None
+            return await self._finish(plan)
         if plan.reset:
             await self._begin_restart_of_all(plan.reset)
             return 0.0
@@ -518,6 +523,7 @@ class PodWorker:
         now = rfc3339(self._context.clock.now())
         pod = self._resizer.allocated(pod)
         status = build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
+        status = with_awaited_uploads(status, pod, self._awaited_uploads, now)
         return with_device_health(status, pod, self._context.devices)
 
     async def _reporting_readiness(self, stopping: Coroutine[Any, Any, None]) -> None:
@@ -560,12 +566,67 @@ class PodWorker:
         self._context.watchers.finish(self._uid)
         self._context.devices.release(self._uid)  # before the scheduler sees them as free
         await claims.unprepare(self._context, self.pod, is_gone=self.is_gone)
-        self._ending = PodTermination(self._cause)
+
+    async def _end_unless_uploading(self) -> bool:
+        """Let a stopped pod get its final phase. Return False while the server of a volume lacks its files.
+
+        A pod that has failed claims no success, so its phase waits only until the claims show the files. That does not
+        apply to a deleted pod, which any further deletion would remove at once if its phase were final. Without a Pod
+        in the API there is nothing to hold back, and the volume's driver does not unstage it.
+        """
+        uploads = Uploads()
+        if not (self._is_uploaded or self.is_gone):
+            uploads = await volumes.uploads(self._context, self.pod, self._request_sync)
+        if uploads.awaited and uploads.awaited != self._awaited_uploads:
+            self._context.event(self.pod, "Warning", "WaitingForUpload", uploads.awaited)
+        self._awaited_uploads = uploads.awaited
+        self._is_uploaded = not uploads.awaited
+        if self._ending is None:
+            self._fail_without_upload(uploads)
+        may_fail_now = uploads.is_published and not self._deleted()
+        if self._is_uploaded or (may_fail_now and self._has_failed()):
+            self._ending = PodTermination(self._cause)
+        return self._is_uploaded
+
+    def _fail_without_upload(self, uploads: Uploads) -> None:
+        """Fail a pod whose files were set aside, or whose deadline has passed while they wait."""
+        if is_terminal(self.pod):
+            return
+        if uploads.lost:
+            cause = TerminationReason(
+                WRITES_SET_ASIDE, uploads.lost, conditions=self._cause.conditions if self._cause else ()
+            )
+        elif uploads.awaited and self._active_seconds_left() == 0.0 and not self._has_failed():
+            cause = DEADLINE_EXCEEDED
+        else:
+            return
+        if cause != self._cause:
+            self._cause = cause
+            self._history.cause = cause
+            self._save_history()
+            self._context.event(self.pod, "Warning", cause.reason, cause.message)
+
+    def _has_failed(self) -> bool:
+        """Return whether the final phase of a stopped pod is Failed."""
+        ending = PodTermination(self._cause)
+        status = build_status(
+            self.pod, self._observed, self._context.facts, self._began, began=self._began, ending=ending
+        )
+        return bool(status["phase"] == "Failed")
+
+    async def _wait_for_upload(self) -> float:
+        """Report why the pod waits, and return the seconds until the next sync. Its volumes stay mounted."""
+        try:
+            await self._write_in_turn(self._reporter.report)
+        finally:
+            self.ended.set()
+        return min(UPLOAD_SECONDS, self._active_seconds_left() or UPLOAD_SECONDS)
 
     async def _report_final_status(self) -> None:
         """Report the terminal phase, unless the API has a final status already."""
         try:
-            if not is_terminal(self.pod) or any("running" in entry["state"] for entry in status_entries(self.pod)):
+            shows_running = any("running" in entry["state"] for entry in status_entries(self.pod))
+            if not is_terminal(self.pod) or shows_running or awaited_uploads(self.pod):
                 await self._write_in_turn(self._reporter.report)
         finally:
             self.ended.set()
@@ -578,13 +639,17 @@ class PodWorker:
         async with self._context.status_writes.holding(self.pod):
             await write()
 
-    async def _finish(self, plan: PodPlan) -> None:
+    async def _finish(self, plan: PodPlan) -> float | None:
         """Stop a pod that has completed or must fail, report its final status, and release its resources."""
         self._context.starts.leave(self.pod)
         if self._is_complete and self._observed.running():
             self._reporter.announce()  # the result is known, but sidecars may be slow to stop
         await self._stop_all(pod_grace(self.pod))
-        await every(self._report_final_status(), self._retire(plan, is_adopted=is_terminal(self.pod)))
+        is_adopted = is_terminal(self.pod) and not awaited_uploads(self.pod)
+        if not await self._end_unless_uploading():
+            return await self._wait_for_upload()
+        await every(self._report_final_status(), self._retire(plan, is_adopted=is_adopted))
+        return None
 
     async def _retire(self, plan: PodPlan, *, is_adopted: bool) -> None:
         """Release a finished pod's resources once. Its containers are kept for their logs."""
@@ -604,7 +669,7 @@ class PodWorker:
             self._context.removals.leave(self.pod)
         await volumes.unmount(self._context, self.pod)
 
-    async def _delete(self) -> None:
+    async def _delete(self) -> float | None:
         """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
         self._context.starts.leave(self.pod)
         self._reporter.cancel_announcement()
@@ -613,6 +678,8 @@ class PodWorker:
         if self._observed.running():
             self._reporter.announce()  # the deletion is a new generation, and the containers may be slow to stop
         await self._stop_all(MIN_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
+        if not await self._end_unless_uploading():
+            return await self._wait_for_upload()
         await self._report_final_status()
         fail_point("agent.after_final_status")
         async with self._context.removals.holding(self.pod):
@@ -626,3 +693,4 @@ class PodWorker:
         await self._write_in_turn(self._reporter.delete_pod)
         self._reporter.detach()
         self.done = True
+        return None

@@ -115,8 +115,10 @@ class VolumeExpansion:
         if all((claim["status"].get(key) or None) == (value or None) for key, value in status.items()):
             return False
         metadata = claim["metadata"]
+        # The patch replaces all conditions, so it must not be based on an outdated list of unsent writes.
+        patch = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": status}
         await self._client.patch(
-            PERSISTENTVOLUMECLAIMS, metadata["name"], {"status": status}, metadata["namespace"], subresource="status"
+            PERSISTENTVOLUMECLAIMS, metadata["name"], patch, metadata["namespace"], subresource="status"
         )
         return True
 

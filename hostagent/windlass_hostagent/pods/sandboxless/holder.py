@@ -37,11 +37,9 @@ class HolderWorker(PodWorker):
     async def _sync(self) -> float | None:
         plan = PodPlan()
         if self._deleted():
-            await self._delete()
-            return None
+            return await self._delete()
         if self._must_finish(plan):
-            await self._finish(plan)
-            return None
+            return await self._finish(plan)
         if not await self._ensure_volumes():
             return 0.0
         self._is_holding = self._mounted.ready

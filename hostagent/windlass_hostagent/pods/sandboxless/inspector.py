@@ -33,14 +33,12 @@ class Inspector(PodWorker):
 
     async def _sync(self) -> float | None:
         if self._deleted():
-            await self._delete()
-            return None
+            return await self._delete()
         if not self._must_finish(PodPlan()):
             self._reporter.announce()  # shows that the node is at work, if a pull is slow
             if not await self._unless_interrupted(self._inspect_all()):
                 return 0.0
-        await self._finish(PodPlan())
-        return None
+        return await self._finish(PodPlan())
 
     async def _inspect_all(self) -> None:
         results: list[ContainerStatus] = []

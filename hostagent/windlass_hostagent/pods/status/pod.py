@@ -18,11 +18,12 @@ from windlass_hostagent.pods.status.containers import (
     sorted_by_name,
 )
 from windlass_hostagent.pods.status.resources import pod_resource_status
-from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
+from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, WRITES_SET_ASIDE, TerminationReason
 from windlass_kinds.core.v1.containers.restart_rules import can_restart_all, has_own_policies, policy_of
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
 from windlass_kinds.objects.pods import COMPLETED, has_completed, restart_limits
 from windlass_kinds.rules.restart_limits import runs_once, single_runs
+from windlass_kinds.rules.unsent_writes import POD_CONDITION
 
 QUEUED = "waiting for its turn to start: the node is starting other pods"
 """Only a message, because clients take an unknown reason for an error."""
@@ -95,6 +96,16 @@ def build_status(
     if ips := node.host_ips if spec.get("hostNetwork") else observed.ips:
         status.update(podIP=ips[0], podIPs=[{"ip": ip} for ip in ips])
     return status
+
+
+def with_awaited_uploads(status: Obj, pod: Obj, awaited: str, now: str) -> Obj:
+    """Add the condition of a pod whose end waits for the files that `awaited` describes, or remove it."""
+    others = [condition for condition in status.get("conditions") or () if condition["type"] != POD_CONDITION]
+    if not awaited:
+        return {**status, "conditions": others} if "conditions" in status else status
+    before = (pod.get("status") or {}).get("conditions") or ()
+    waiting = conditions.condition(POD_CONDITION, True, "WaitingForUpload", awaited)
+    return {**status, "conditions": [*others, conditions.merge([waiting], before, now)[-1]]}
 
 
 def _with_reset_waiting(observed: PodObservation) -> PodObservation:
@@ -191,7 +202,7 @@ def _phase(pod: Obj, observed: PodObservation, apps: Sequence[Obj], ending: PodT
     if is_terminal(pod):
         return str(pod["status"]["phase"])
     reason = ending.cause.reason if ending and ending.cause else ""
-    if ending and (reason == DEADLINE_EXCEEDED.reason or has_init_failed(pod, observed)):
+    if ending and (reason in (DEADLINE_EXCEEDED.reason, WRITES_SET_ASIDE) or has_init_failed(pod, observed)):
         return "Failed"
     if not all(map(has_run, apps)):
         return "Failed" if reason else "Pending"

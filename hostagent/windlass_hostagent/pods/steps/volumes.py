@@ -7,6 +7,7 @@ from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass_hostagent.pod_fields import image_volumes
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.manager import Mounted
+from windlass_hostagent.pods.volumes.unsent.pod_end import Uploads, writable_claims
 
 READY = Mounted(ready=True)
 NOT_READY = Mounted(ready=False)
@@ -40,6 +41,14 @@ def container_devices(context: AgentContext, pod: Obj, container: Obj) -> Sequen
     if context.volumes is None or not container.get("volumeDevices"):
         return ()
     return context.volumes.container_devices(pod, container)
+
+
+async def uploads(context: AgentContext, pod: Obj, wake: Callable[[], None]) -> Uploads:
+    """Return the files that the pod may have written, and that their server lacks. `wake` is called at a change."""
+    names = writable_claims(pod)
+    if context.volumes is None or not names:
+        return Uploads()
+    return await context.volumes.uploads.at_end(pod, names, wake)
 
 
 async def unmount(context: AgentContext, pod: Obj) -> None:

@@ -41,6 +41,8 @@ from windlass_hostagent.pods.volumes.translate import (
     plan_mounts,
 )
 from windlass_hostagent.pods.volumes.unpacking import Unpacker
+from windlass_hostagent.pods.volumes.unsent.pod_end import PodUploads
+from windlass_hostagent.pods.volumes.unsent.tracker import UnsentTracker
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
 from windlass_hostagent.volume_calls import Fetch
 from windlass_kinds.core.v1.volumes.annotations import PROVISIONED_BY
@@ -107,6 +109,8 @@ class VolumeManager:
         self.uses.attach = self._attachments.attach
         self.uses.release = self._release
         self._health = VolumeHealth(self.uses, clock, self._users, node.record_event)
+        self.unsent = UnsentTracker(node.data_dir, self.uses, client, clock, node.current)
+        self.uploads = PodUploads(node.data_dir, self.uses, self.unsent)
         self._tokens = PodTokens(client, clock)
         self._unpacker = Unpacker(node.record_event)
         self._pods: dict[str, PodVolumes] = {}
@@ -228,6 +232,7 @@ class VolumeManager:
             group.create_task(self._attachments.run())
             group.create_task(self._objects.run())
             group.create_task(self._health.run())
+            group.create_task(self.unsent.run())
             group.create_task(self._refresh())
             group.create_task(self._follow_clock())
 
@@ -345,6 +350,8 @@ class VolumeManager:
         ]
 
     async def _release(self, persistent_volume: Obj) -> None:
+        # First, because unstaging may have set files aside, and a drain ends with the pod's deletion.
+        await self.unsent.forget_if_done(persistent_volume["metadata"]["name"])
         await self._attachments.release(persistent_volume)
         await self.exclusive.release(persistent_volume["metadata"]["name"])
 
@@ -462,7 +469,9 @@ class VolumeManager:
             self._health.follow(use)
         if is_remote(use.persistent_volume):
             await asyncio.to_thread(ClaimNames(self._node.data_dir).note, use.persistent_volume)
-        return await self.uses.begin(uid, name, use, fetch)
+        staged = await self.uses.begin(uid, name, use, fetch)
+        await self.uploads.begin(pod, use)
+        return staged
 
     async def _find(self, pod: Obj, volume: Obj, claim_name: str, fetch: Fetch) -> Use:
         """Resolve a claim to its volume and driver. The claim is watched, because it may be bound later."""

@@ -58,7 +58,7 @@ class VolumeUses:
 
     async def recorded(self, uid: str, volume: str) -> Use | None:
         """Return the record for one of a pod's volumes, or None."""
-        return await asyncio.to_thread(_read, self._pods / uid / CLAIMS / volume)
+        return await asyncio.to_thread(read_use, self._pods / uid / CLAIMS / volume)
 
     async def begin(self, uid: str, volume: str, use: Use, fetch: Fetch | None = None) -> tuple[Obj, str]:
         """Record a use and stage its volume. Return the volume and its staging path, or ''. Safe to repeat.
@@ -73,10 +73,10 @@ class VolumeUses:
             if self.admit is not None:
                 await self.admit(uid, use)
             record = self._pods / uid / CLAIMS / volume
-            await asyncio.to_thread(_write, record, use)
+            await asyncio.to_thread(write_use, record, use)
             attached = await self.attach(use.persistent_volume)
             if attached is not use.persistent_volume:
-                await asyncio.to_thread(_write, record, Use(use.driver, attached))
+                await asyncio.to_thread(write_use, record, Use(use.driver, attached))
             context = await self.calls.current(attached, fetch)
             if not driver.stages:
                 return attached, ""
@@ -102,6 +102,23 @@ class VolumeUses:
                 await asyncio.to_thread(path.unlink, missing_ok=True)
                 if is_last:
                     await self.release(use.persistent_volume)
+
+    async def resume_uploads(self, use: Use) -> None:
+        """Stage a volume again, or unstage it if no pod uses it. After a crash, either makes its driver upload.
+
+        Raises VolumeDriverError and ApiError.
+        """
+        driver = self.driver(use)
+        staging = self.staging_path(use.name)
+        async with self.lock(use.name):
+            users = await self.users(use.name)
+            if users and self.admit is not None:
+                await self.admit(next(iter(users)), use)
+            if users and not driver.stages:
+                return
+            resume = driver.node_stage_volume if users else driver.node_unstage_volume
+            with await self.calls.for_teardown(use.persistent_volume):
+                await call_driver(resume(use.persistent_volume, staging), MOUNT_SECONDS)
 
     def lock(self, name: str) -> asyncio.Lock:
         """Return the lock under which a PersistentVolume's uses begin and end."""
@@ -129,6 +146,11 @@ class VolumeUses:
         """Return the recorded PersistentVolumes. Blocks."""
         return [use.persistent_volume for pod in self._pods.glob("*") for _, use in _uses(pod)]
 
+    def staged(self) -> list[Use]:
+        """Return the recorded uses whose volume has a staging directory. Blocks, but not on a mount that hangs."""
+        names = {path.name for path in self._staging.iterdir()} if self._staging.exists() else set()
+        return [use for pod in self._pods.glob("*") for _, use in _uses(pod) if use.name in names]
+
     def staging_of(self, name: str) -> str | None:
         """Return where a PersistentVolume is staged, None when no pod uses it. Blocking."""
         return str(self._staging / name) if self._is_used_beside("", name) else None
@@ -154,12 +176,12 @@ async def _unchanged(volume: Obj) -> Obj:
 
 def _uses(pod: Path) -> Iterator[tuple[Path, Use]]:
     for path in sorted((pod / CLAIMS).glob("[!.]*")):
-        use = _read(path)
+        use = read_use(path)
         if use is not None:
             yield path, use
 
 
-def _read(path: Path) -> Use | None:
+def read_use(path: Path) -> Use | None:
     """Read a record. One that a power failure truncated is ignored, because no mount survives a reboot."""
     with suppress(FileNotFoundError, ValueError, KeyError):
         found = json.loads(path.read_text("utf-8"))
@@ -167,5 +189,6 @@ def _read(path: Path) -> Use | None:
     return None
 
 
-def _write(path: Path, use: Use) -> None:
-    write_atomically(path, json.dumps({"driver": use.driver, "persistentVolume": use.persistent_volume}))
+def write_use(path: Path, use: Use, *, sync: bool = False) -> None:
+    """Write a record. With `sync`, it survives a power failure."""
+    write_atomically(path, json.dumps({"driver": use.driver, "persistentVolume": use.persistent_volume}), sync=sync)

@@ -13,7 +13,7 @@ GI = 1 << 30
 
 def claim(asks, shows, conditions=()):
     return {
-        "metadata": {"name": "data", "namespace": "ns", "uid": "u"},
+        "metadata": {"name": "data", "namespace": "ns", "uid": "u", "resourceVersion": "7"},
         "spec": {"volumeName": "pv", "resources": {"requests": {"storage": f"{asks}Gi"}}},
         "status": {"phase": "Bound", "capacity": {"storage": f"{shows}Gi"}, "conditions": list(conditions)},
     }
@@ -48,6 +48,7 @@ class Api:
 
     async def patch(self, _resource, _name, patch, _namespace, *, subresource):
         assert subresource == "status"
+        assert patch["metadata"] == {"resourceVersion": "7"}, "it could drop or bring back a report of unsent writes"
         self.writes += 1
         self.claim = {**self.claim, "status": {**self.claim["status"], **patch["status"]}}
 

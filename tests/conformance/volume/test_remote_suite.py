@@ -1,11 +1,13 @@
 """The suite for remote volumes passes a driver with a write cache, and fails one that uploads stale data."""
 
+import filecmp
 import shutil
 
 import pytest
 
 from tests.support.suites import without
 from windlass import Published, VolumeAccess, VolumeDriverError
+from windlass.plugin.interfaces.unsent_writes import UnsentWrites
 from windlass.plugin.interfaces.volume import CreatedSnapshot, CreatedVolume
 from windlass.plugin.interfaces.volume_secrets import class_secret
 from windlass.testing.conformance.remote_volume import RemoteVolumeConformance
@@ -69,6 +71,12 @@ class Syncing:
         self.staged.discard(staging)
         shutil.rmtree(staging)
 
+    async def node_get_unsent_writes(self, volume, staging):
+        if staging not in self.staged:
+            return UnsentWrites()
+        compared = filecmp.dircmp(staging, self.folder(volume))
+        return UnsentWrites(waiting=[*compared.left_only, *compared.diff_files])
+
     async def node_publish_volume(self, request, _access):
         return Published(request.staging)
 
@@ -112,3 +120,11 @@ class TestSyncing(RemoteVolumeConformance):
         driver.__class__ = type("Unfenced", (Syncing,), {})  # `isinstance` has cached its result for the class
         with pytest.raises(AssertionError):
             await self.test_a_fenced_node_overwrites_nothing(driver, other_driver, access, {}, tmp_path)
+
+    async def test_the_suite_notices_an_unreported_file(self, driver, other_driver, access, tmp_path):
+        async def report_nothing(_volume, _staging):
+            return UnsentWrites()
+
+        driver.node_get_unsent_writes = report_nothing
+        with pytest.raises(AssertionError):
+            await self.test_a_closed_file_is_stored_or_reported(driver, other_driver, access, {}, tmp_path)

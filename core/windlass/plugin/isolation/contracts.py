@@ -40,6 +40,7 @@ from windlass.plugin.interfaces.runtime import (
     RuntimeDriver,
 )
 from windlass.plugin.interfaces.runtime_features import CdiChecking, FeatureReporting, ImageUnpacking, Resizing
+from windlass.plugin.interfaces.unsent_writes import VolumeUploader
 from windlass.plugin.interfaces.volume import (
     NodeVolumeDriver,
     NodeVolumeExpander,
@@ -139,6 +140,7 @@ KINDS: Mapping[str, DriverKind] = {
             VolumeMonitor,
             VolumeFencer,
             VolumeInterrupter,
+            VolumeUploader,
         ),
         VolumeDriverError,
     ),

@@ -13,6 +13,7 @@ import pytest
 
 from windlass.apimachinery.types import Obj
 from windlass.errors import VolumeDriverError
+from windlass.plugin.interfaces.unsent_writes import UnsentWrites, VolumeUploader
 from windlass.plugin.interfaces.volume import (
     CreateVolumeRequest,
     PublishRequest,
@@ -150,6 +151,42 @@ class RemoteVolumeConformance(ProvisionerConformance):
         content = (current / CANARY).read_text()
         await _unmount(driver, volume, tmp_path)
         assert content == CANARY
+
+    async def test_an_unstaged_volume_has_no_unsent_writes(
+        self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
+    ) -> None:
+        """A new agent queries its volumes before it has staged them, or has read their Secret."""
+        can_report = isinstance(driver, VolumeUploader)
+        if not can_report:
+            pytest.skip("the driver does not report unsent writes")
+        volume = await self._provision(driver)
+        written = await _mount(driver, volume, pod, access, tmp_path)
+        (written / CANARY).write_text(CANARY)
+        await _unmount(driver, volume, tmp_path)
+        with using_secret({}):
+            unsent = await driver.node_get_unsent_writes(volume, str(tmp_path / "staging"))
+        assert _paths(unsent) == []
+
+    async def test_a_closed_file_is_stored_or_reported(
+        self, driver: Any, other_driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
+    ) -> None:
+        """A pod succeeds as soon as no file waits, before its volume is unstaged."""
+        can_report = isinstance(driver, VolumeUploader)
+        if not can_report:
+            pytest.skip("the driver does not report unsent writes")
+        volume = await self._provision(driver)
+        writer = tmp_path / "writer"
+        writer.mkdir()
+        written = await _mount(driver, volume, pod, access, writer)
+        (written / CANARY).write_text(CANARY)
+        unsent = await driver.node_get_unsent_writes(volume, str(writer / "staging"))
+        stored = await self._list_files(other_driver, volume, pod, access, tmp_path)
+        await _unmount(driver, volume, writer)
+        assert CANARY in stored or CANARY in unsent.waiting
+
+
+def _paths(unsent: UnsentWrites) -> list[str]:
+    return [*unsent.waiting, *unsent.still_open, *unsent.set_aside]
 
 
 async def _mount(driver: Any, volume: Obj, pod: Obj, access: VolumeAccess, folder: Path) -> Path:

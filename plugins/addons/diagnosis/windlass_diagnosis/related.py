@@ -4,8 +4,9 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 
 from windlass import Obj, ObjView, Resource
-from windlass.apis.resources import INGRESSES, JOBS, PERSISTENTVOLUMECLAIMS, PODS, SERVICES
+from windlass.apis.resources import INGRESSES, JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS, SERVICES
 from windlass.objects import from_labels
+from windlass_diagnosis.checks.unsent_writes import claims_on
 from windlass_diagnosis.owners import is_workload, jobs_of, owners_of, pods_of, template_of
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_kinds.objects.volumes import claims_of
@@ -20,6 +21,11 @@ async def related(resource: Resource, obj: Obj, cluster: ClusterReader) -> list[
     if resource == PODS and obj["status"].get("phase") == "Failed":  # the check of its Job explains it
         jobs = [owner for owner in await owners_of(obj, cluster) if owner["kind"] == "Job"]
         found |= {job["metadata"]["uid"]: (JOBS, job) for job in jobs}
+    if resource == NODES:
+        with suppress(UnreadableError):
+            found |= {
+                claim["metadata"]["uid"]: (PERSISTENTVOLUMECLAIMS, claim) for claim in await claims_on(obj, cluster)
+            }
     if is_workload(obj):
         with suppress(UnreadableError):
             services = await cluster.find(SERVICES, obj["metadata"]["namespace"])

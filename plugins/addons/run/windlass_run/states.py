@@ -151,6 +151,14 @@ def outcome(pod: Obj) -> Outcome:
         record = pod["record"]
         is_disruption = record["reason"] in ("Preempted", "Evicted", "NodeLost")
         return Outcome(record["exitCode"] or NOT_RUN, f"was stopped: {record['reason']}", is_disruption)
+    ended = _outcome_in_status(pod)
+    status = pod.get("status") or {}
+    if status.get("reason") == "WritesSetAside":  # it has failed, even if its program has exited with 0
+        return Outcome(ended.code or NOT_RUN, f"has lost files: {status.get('message', '')}")
+    return ended
+
+
+def _outcome_in_status(pod: Obj) -> Outcome:
     status = pod.get("status") or {}
     terminated = _container_state(pod).get("terminated") or {}
     code = terminated.get("exitCode", KILLED_BY + signal.SIGKILL)

@@ -10,6 +10,7 @@ from windlass.aio import first
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.objects import is_being_deleted
+from windlass_kinds.objects.volumes import awaited_uploads
 from windlass_run import names, placement, results, states
 from windlass_run.arrays import trial_number
 from windlass_run.programs import Report
@@ -141,6 +142,9 @@ class Watcher:
 
     async def _waiting_reason(self) -> str:
         active = [pod for uid, pod in self.pods.items() if uid not in self._stopped]
+        uploads = next(filter(None, map(awaited_uploads, active)), "")
+        if uploads:
+            return uploads
         waiting = [pod for pod in active if not states.has_started(pod)]
         is_busy = len(waiting) < len(active) and (states.is_array(self.job) or not waiting)
         if is_busy or states.is_cancelled(self.job) or states.failure_of(self.job):

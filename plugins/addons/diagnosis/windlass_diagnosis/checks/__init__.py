@@ -18,7 +18,18 @@ from windlass.apis.resources import (
     REPLICATIONCONTROLLERS,
     SERVICES,
 )
-from windlass_diagnosis.checks import claims, deleted, ingresses, jobs, nodes, pods, replacements, services, workloads
+from windlass_diagnosis.checks import (
+    claims,
+    deleted,
+    ingresses,
+    jobs,
+    nodes,
+    pods,
+    replacements,
+    services,
+    unsent_writes,
+    workloads,
+)
 from windlass_diagnosis.checks.maintenance import backups, certificates
 from windlass_diagnosis.hooks import Check
 from windlass_diagnosis.owners import WORKLOADS
@@ -39,6 +50,7 @@ BUILT_IN = (
     *(Check("deleted-pods", resource, deleted.examine_workload) for resource in WORKLOADS.values()),
     Check("autoscalers", HORIZONTALPODAUTOSCALERS, workloads.examine_autoscaler),
     Check("claims", PERSISTENTVOLUMECLAIMS, claims.examine),
+    Check("unsent-writes", PERSISTENTVOLUMECLAIMS, unsent_writes.examine_claim),
     Check("ingresses", INGRESSES, ingresses.examine),
     Check("certificates", INGRESSES, certificates.examine_ingress),
     Check("services", SERVICES, services.examine),  # last, because many healthy Services can use up the lookups

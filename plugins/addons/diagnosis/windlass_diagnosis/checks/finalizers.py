@@ -6,7 +6,7 @@ from datetime import timedelta
 from windlass import Obj
 from windlass.apis.resources import PODS
 from windlass.clock import parse_rfc3339, rfc3339
-from windlass_diagnosis.checks import volumes
+from windlass_diagnosis.checks import unsent_writes, volumes
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import duration, listed
@@ -25,6 +25,13 @@ BUILT_IN = ("foregroundDeletion", "orphan", "kubernetes.io/", "batch.kubernetes.
 
 async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Yield what an object that is being deleted waits for."""
+    held = await unsent_writes.held_pod(obj, cluster) if obj["kind"] == "Pod" else None
+    if held:
+        yield held
+        return
+    if obj["kind"] == "PersistentVolumeClaim":
+        async for unsent in unsent_writes.examine_claim(obj, cluster):
+            yield unsent
     grace = obj["metadata"].get("deletionGracePeriodSeconds") or 0
     requested = parse_rfc3339(obj["metadata"]["deletionTimestamp"]) - timedelta(seconds=grace)
     seconds = cluster.seconds_since(rfc3339(requested)) - grace

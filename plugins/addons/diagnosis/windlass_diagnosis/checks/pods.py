@@ -17,6 +17,7 @@ from windlass_diagnosis.checks import (
     running,
     scheduling,
     setup,
+    unsent_writes,
     volumes,
 )
 from windlass_diagnosis.containers import Container, containers_of
@@ -25,7 +26,7 @@ from windlass_diagnosis.problem import CERTAIN_SECONDS, Finding, Pending, Proble
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import command, duration, event_line
 from windlass_kinds.objects.pods import has_failed_for_good, is_sidecar
-from windlass_kinds.objects.volumes import claims_of
+from windlass_kinds.objects.volumes import awaited_uploads, claims_of
 from windlass_kinds.objects.workloads import is_gated
 
 UNEXPLAINED_SECONDS = 300.0
@@ -44,6 +45,8 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     containers = containers_of(pod)
     for problem in await _in_any_state(pod, containers, cluster):
         yield problem
+    if awaited_uploads(pod) and pod["status"].get("phase") != "Failed":  # it is not ready only because it has exited
+        return
     if _is_healthy(pod, containers, cluster):
         for problem in await _while_ready(pod, containers, cluster):
             yield problem
@@ -62,7 +65,7 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
 
 
 async def _in_any_state(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
-    """Return the problems that a pod's status does not show."""
+    """Return the problems that a pod's phase and its containers' states do not show."""
     found = await volumes.unhealthy(pod, cluster)
     conflicts = await cluster.warnings(pod, "UnpackConflict") if UNPACK_VOLUMES in annotations_of(pod) else ()
     if conflicts:
@@ -71,7 +74,10 @@ async def _in_any_state(pod: Obj, containers: Sequence[Container], cluster: Clus
         found.append(Problem("UnpackConflict", cause, fix, [event_line(conflicts[0])], severity="warning"))
     for container in containers:
         found += await exits.killed_processes(container, cluster) + await exits.finished_server(container, cluster)
-    return [] if found and is_being_replaced(await owners_of(pod, cluster)) else found
+    if found and is_being_replaced(await owners_of(pod, cluster)):
+        found = []
+    held = await unsent_writes.held_pod(pod, cluster)
+    return [held, *found] if held else found
 
 
 def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> bool:

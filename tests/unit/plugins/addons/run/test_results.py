@@ -35,6 +35,7 @@ def pod(index=0, code=1, cause="Error", *, at=1, created=0, marks=(), disruption
     ("ended", "code", "summary"),
     [
         (pod(code=3), 3, "exited with 3"),
+        (pod(code=0, phase="Failed", reason="WritesSetAside", message="1 file"), 125, "has lost files: 1 file"),
         (pod(code=139), 139, "exited with 139, as after SIGSEGV"),
         (pod(0, 137, "OOMKilled", memory="1Gi"), 137, "was killed for lack of memory: it needed more than 1Gi"),
         (pod(0, 137, "OOMKilled"), 137, "was killed for lack of memory: its node ran out"),

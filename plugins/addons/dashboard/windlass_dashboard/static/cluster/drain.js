@@ -3,7 +3,7 @@
 import { sleep } from "../lib/timing.js";
 import { count } from "../lib/units.js";
 import { MERGE_PATCH, request } from "./api.js";
-import { isFinished } from "./status.js";
+import { condition, isFinished } from "./status.js";
 import { controllerOf } from "./relations.js";
 import { pathOf, resource } from "./resources.js";
 
@@ -48,6 +48,21 @@ export async function drain(name, pods, signal, report) {
     remaining = blocked;
     if (blocked.length > 0) await sleep(RETRY_MILLISECONDS, signal);
   }
+  await checkUnsentWrites(name);
+}
+
+/** Throw if a claim reports files that only this node has. Its pods are evicted, but it must not be switched off. */
+async function checkUnsentWrites(name) {
+  const { items } = await request("/api/v1/persistentvolumeclaims").catch((error) => {
+    if (error.code !== 403) throw error;
+    return { items: [] }; // a drain needs no right to read claims
+  });
+  const reports = items.flatMap((claim) => {
+    const unsent = condition(claim, `unsent.windlass.dev/${name}`);
+    if (unsent?.status !== "True") return [];
+    return [`Claim ${claim.metadata.namespace}/${claim.metadata.name}: ${unsent.message}`];
+  });
+  if (reports.length > 0) throw new Error(`The node is not drained yet. ${reports.join(" ")}`);
 }
 
 /** Return why the pod cannot be evicted yet, or nothing if it is evicted or gone. */

@@ -46,6 +46,7 @@ export function podStatus(pod) {
   if (pod.metadata.deletionTimestamp) return shown("busy", "Terminating");
   if (phase === "Succeeded") return shown("idle", "Completed");
   if (phase === "Failed" && reason) return shown("bad", reason);
+  if (phase !== "Failed" && isTrue(pod, "windlass.dev/UnsentWrites")) return shown("bad", "WaitingForUpload");
   if (condition(pod, "PodScheduled")?.reason === "Unschedulable") return shown("bad", "Pending");
   const containers = containerStatuses(pod).map(containerStatus);
   const failing = containers.find(({ level }) => level === "bad");

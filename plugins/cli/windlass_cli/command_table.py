@@ -33,4 +33,5 @@ COMMANDS = [
     _node_command("uncordon", "cordon:uncordon", "Schedule pods on a node again."),
     _node_command("fence", "fence:fence", "Declare a lost node out of service."),
     _node_command("unfence", "fence:unfence", "Return a fenced node to service."),
+    _node_command("abandon-writes", "abandon_writes:abandon_writes", "Give up the files that a node cannot upload."),
 ]

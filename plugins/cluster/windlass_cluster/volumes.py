@@ -12,6 +12,8 @@ CLAIM_NAMES = "agent/*/claim-names/[!.]*"
 VOLUMES = "agent/*/volumes/*/pvc-*"
 SNAPSHOTS = "agent/*/volumes/*/.snapshots/[!.]*"
 REMOTE_DRIVERS = "agent/*/remote-drivers/[!.]*"
+UNSENT_NOTES = "agent/*/unsent-claims/[!.]*"
+"""Each has NAMESPACE/NAME of a remote claim, and the last report of the files that only this machine has."""
 RETAINED_NOTES = "agent/*/volumes/local/.retained/[!.]*"
 """Each has a path outside the data directory, and on the next line what to know about it."""
 
@@ -28,7 +30,8 @@ def describe_volumes(data_dir: DataDir) -> list[str]:
             by_claim[claims[name]].append(name)
     described |= {_describe_claim(claim, names) for claim, names in by_claim.items()}
     snapshots = {f"snapshot {path.stem}" for path in data_dir.root.glob(SNAPSHOTS)}
-    return sorted(described | snapshots)
+    unsent = {f"the unsent files of claim {read_or_empty(path)}" for path in data_dir.root.glob(UNSENT_NOTES)}
+    return sorted(described | snapshots | unsent)
 
 
 def _describe_claim(claim: str, volumes: list[str]) -> str:

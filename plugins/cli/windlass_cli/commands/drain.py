@@ -5,18 +5,21 @@ from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
 import click
 
-from windlass import ApiError, ConflictError, NotFoundError, Obj, WindlassError
+from windlass import ApiError, ConflictError, ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import DAEMONSETS, NODES, PERSISTENTVOLUMES, PODS
+from windlass.cli.terminal import escaped
 from windlass.cli.toolkit.command import dry_run_option, report
 from windlass.client import Client
 from windlass.commands import Scope, scoped_command
 from windlass.objects import annotations_of, get_controller_of
 from windlass_cli.commands.cordon import node_arguments, select_nodes, set_cordon
 from windlass_cli.toolkit.options import Timeout
-from windlass_kinds.objects.volumes import claim_ref, claims_of, fits_node, node_terms
+from windlass_cli.unsent_writes import unsent_on
+from windlass_kinds.objects.volumes import awaited_uploads, claim_ref, claims_of, fits_node, node_terms
 
 RETRY_SECONDS = 5.0
 POLL_SECONDS = 1.0
@@ -61,7 +64,9 @@ def drain(  # noqa: PLR0913 - one per option
 ) -> None:
     """Cordon a node and evict its pods, for maintenance.
 
-    Evictions wait for PodDisruptionBudgets. The node stays cordoned until `windlass uncordon`, also after an error.
+    Evictions wait for PodDisruptionBudgets, and for the upload of files to remote volumes. The drain fails if the node
+    then still has files that their server lacks. The node stays cordoned until `windlass uncordon`, also after an
+    error.
     """
     given = {DAEMON: ignore_daemonsets, LOCAL_DATA: delete_emptydir_data, UNMANAGED: force}
     nodes = select_nodes(scope, names, selector)
@@ -76,6 +81,7 @@ def drain(  # noqa: PLR0913 - one per option
             click.echo(f"evicting pod {_name(pod)}{' (dry run)' if dry_run else ''}")
         if not dry_run:
             scope.run(Evictions(node, evictable, None if grace_period < 0 else grace_period, timeout).run)
+        _check_unsent_writes(scope, node, dry_run=dry_run)
         click.echo(f"node/{node} drained{' (dry run)' if dry_run else ''}")
 
 
@@ -125,6 +131,19 @@ def _warn_of_local_volumes(scope: Scope, node: str, pods: Sequence[Obj]) -> None
         click.echo(f"warning: the pods of these claims cannot run on another node: {', '.join(local)}; {fix}", err=True)
 
 
+def _check_unsent_writes(scope: Scope, node: str, *, dry_run: bool) -> None:
+    """Raise WindlassError if only this node has files of a claim. A dry run warns, since evictions may upload them."""
+    try:
+        lines = scope.run(partial(unsent_on, node))
+    except ForbiddenError as error:  # a drain needs no right to read claims
+        click.echo(f"warning: cannot check whether {node} has files that it has not uploaded: {error}", err=True)
+        return
+    if lines and dry_run:
+        click.echo("\n".join([f"warning: only node/{node} has these files:", *lines]), err=True)
+    elif lines:
+        raise WindlassError("\n".join([f"node/{node} was not drained, because only it has these files:", *lines]))
+
+
 def _guards_of(scope: Scope, pod: Obj) -> list[Guard]:
     if pod["status"].get("phase") in ("Succeeded", "Failed"):
         return []
@@ -163,8 +182,7 @@ class Evictions:
     async def _remove(self, client: Client, pod: Obj) -> None:
         try:
             await self._evict(client, pod)
-            while await _exists(client, pod):  # noqa: ASYNC110 - polling needs no right to watch
-                await asyncio.sleep(POLL_SECONDS)
+            await _wait_until_deleted(client, pod)
         except ApiError as error:
             report(f"pod {_name(pod)}: {error}")
         else:
@@ -183,7 +201,7 @@ class Evictions:
                     grace_period_seconds=self._grace_seconds,
                 )
             except (NotFoundError, ConflictError):  # it is deleted, or a new pod has its name
-                if not await _exists(client, pod):
+                if await _current(client, pod) is None:
                     return
             except ApiError as error:
                 if error.code != 429 and not error.namespace_is_going:
@@ -197,11 +215,22 @@ class Evictions:
             await asyncio.sleep(RETRY_SECONDS)
 
 
-async def _exists(client: Client, pod: Obj) -> bool:
+async def _wait_until_deleted(client: Client, pod: Obj) -> None:
+    """Poll a pod, which needs no right to watch, and report the uploads that it waits for."""
+    reported = ""
+    while current := await _current(client, pod):
+        awaited = awaited_uploads(current)
+        if awaited and awaited != reported:
+            click.echo(f"waiting for pod {_name(pod)}: {escaped(awaited)}", err=True)
+        reported = awaited
+        await asyncio.sleep(POLL_SECONDS)
+
+
+async def _current(client: Client, pod: Obj) -> Obj | None:
+    """Return the newest version of a pod, or None if it was deleted or replaced."""
     metadata = pod["metadata"]
     try:
-        return bool(
-            (await client.get(PODS, metadata["name"], metadata["namespace"]))["metadata"]["uid"] == metadata["uid"]
-        )
+        current = await client.get(PODS, metadata["name"], metadata["namespace"])
     except NotFoundError:
-        return False
+        return None
+    return current if current["metadata"]["uid"] == metadata["uid"] else None

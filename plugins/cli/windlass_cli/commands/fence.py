@@ -1,8 +1,10 @@
 """`windlass fence` and `windlass unfence`."""
 
+from functools import partial
+
 import click
 
-from windlass import ConflictError, WindlassError
+from windlass import ApiError, ConflictError, WindlassError
 from windlass.apis.resources import NODES
 from windlass.cli.questions import confirm
 from windlass.cli.toolkit.kinds import path_of
@@ -10,6 +12,7 @@ from windlass.commands import Scope, scoped_command
 from windlass.objects import is_condition_true
 from windlass_cli.commands.cordon import select_nodes
 from windlass_cli.toolkit.completion import complete_nodes
+from windlass_cli.unsent_writes import unsent_on
 from windlass_kinds.objects.volumes import OUT_OF_SERVICE
 
 FIELD_MANAGER = "windlass-fence"
@@ -26,6 +29,7 @@ def fence(*, scope: Scope, node: str, yes: bool) -> None:
     Power the machine off first. If it still runs, two nodes may write to one volume and corrupt it.
     """
     (name,) = select_nodes(scope, [node], "")
+    _warn_of_unsent_writes(scope, name)
     if not yes and _set_fence(scope, name, fenced=True, dry_run=True):
         confirm(f"If {name} still runs, two nodes may write to its volumes. Is it powered off?")
     done = "fenced" if _set_fence(scope, name, fenced=True) else "already fenced"
@@ -38,6 +42,18 @@ def unfence(scope: Scope, node: str) -> None:
     """Return a node to service, after `fence`."""
     (name,) = select_nodes(scope, [node], "")
     click.echo(f"node/{name} {'unfenced' if _set_fence(scope, name, fenced=False) else 'is not fenced'}")
+
+
+def _warn_of_unsent_writes(scope: Scope, name: str) -> None:
+    """Name the files that the pods' replacements will lack. The claims keep reporting them."""
+    try:
+        lines = scope.run(partial(unsent_on, name))
+    except ApiError as error:
+        click.echo(f"warning: cannot check whether {name} has files that it has not uploaded: {error}", err=True)
+        return
+    if lines:
+        advice = f"If the machine is lost, give them up with `windlass abandon-writes CLAIM --node {name}`."
+        click.echo("\n".join([f"warning: pods on other nodes lack these files of {name}:", *lines, advice]), err=True)
 
 
 def _set_fence(scope: Scope, name: str, *, fenced: bool, dry_run: bool = False) -> bool:

@@ -6,6 +6,7 @@ from contextlib import closing
 import click
 import orjson
 
+from windlass.apimachinery.meta import is_ready, key_of
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.command_lines import arguments
 from windlass.cli.local.datadir import DataDir
@@ -24,6 +25,7 @@ from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import remove_member
 from windlass_cluster.zookeeper.observation import observe
 from windlass_cluster.zookeeper.report import summary
+from windlass_kinds.objects.volumes import unsent_writes
 
 REQUEST_SECONDS = 30.0
 ELECTION_SECONDS = 60.0
@@ -37,7 +39,8 @@ RETRY_SECONDS = 0.5
 def remove(node: str, data_dir: DataDir) -> None:
     """Remove the machine NODE from the cluster, whether it runs or not. Run this on a control plane.
 
-    Its Node is deleted, and its ZooKeeper member if it has one. Nothing is changed if ZooKeeper would lose its quorum.
+    Its Node is deleted, and its ZooKeeper member if it has one. Nothing is changed if ZooKeeper would lose its quorum,
+    or if the Node is Ready and has files of a remote volume that it has not uploaded.
     """
     cluster = load_control_plane(data_dir)
     if not cluster.has_member and node in dict(cluster.identities()):
@@ -45,9 +48,11 @@ def remove(node: str, data_dir: DataDir) -> None:
             f"{node} is on this machine; run the command on another control plane, or run `windlass down`"
         )
     volumes: list[Obj] = []
+    unsent: list[str] = []
 
     def delete_node() -> bool:
         volumes[:] = _local_volumes(cluster, data_dir, node)  # not earlier: `remove_member` explains a missing quorum
+        unsent[:] = _check_unsent_writes(cluster, data_dir, node)
         return _delete_node(cluster, data_dir, node)
 
     if cluster.has_member and remove_member(data_dir, node, before=delete_node):
@@ -56,6 +61,9 @@ def remove(node: str, data_dir: DataDir) -> None:
         raise ConfigError(f"the cluster has no machine named {node}; `windlass get nodes` lists them")
     click.echo(f"{node} is removed. If it still runs, stop its pods with `windlass down` on it")
     _warn_about_volumes(node, volumes)
+    if unsent:
+        advice = f"If the machine is lost, give them up with `windlass abandon-writes CLAIM --node {node}`."
+        warn("\n".join([f"only {node} has these files:", *unsent, advice]))
 
 
 @click.command()
@@ -123,6 +131,18 @@ def _warn_about_volumes(node: str, volumes: list[Obj]) -> None:
         )
     if released:
         warn(f"these volumes, which no claim uses any more, have their data on {node}: {', '.join(sorted(released))}")
+
+
+def _check_unsent_writes(cluster: Cluster, data_dir: DataDir, node: str) -> list[str]:
+    """Return a line for each claim whose files only a lost node has. Raises WindlassError for a Node that is Ready."""
+    claims = _list_objects(cluster, data_dir, "persistentvolumeclaims", node)
+    lines = [
+        f"  claim {key_of(claim)}: {unsent_writes(claim)[node]}" for claim in claims if node in unsent_writes(claim)
+    ]
+    nodes = _list_objects(cluster, data_dir, "nodes", node) if lines else []
+    if any(found["metadata"]["name"] == node and is_ready(found) for found in nodes):
+        raise WindlassError("\n".join([f"{node} was not removed, because only it has these files:", *lines]))
+    return lines
 
 
 def _local_volumes(cluster: Cluster, data_dir: DataDir, node: str) -> list[Obj]:

@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -35,8 +36,10 @@ def require(*programs: str) -> str:
     return str(paths[programs[0]])
 
 
-def run(*command: str, given: str = "", timeout_seconds: float | None = None) -> subprocess.CompletedProcess[str]:
-    """Run a program with `given` as its input."""
+def run(
+    *command: str, given: str = "", variables: Mapping[str, str] | None = None, timeout_seconds: float | None = None
+) -> subprocess.CompletedProcess[str]:
+    """Run a program with `given` as its input, and `variables` added to its environment."""
     try:
         return subprocess.run(  # noqa: S603 - no shell
             command,
@@ -45,7 +48,7 @@ def run(*command: str, given: str = "", timeout_seconds: float | None = None) ->
             capture_output=True,
             encoding="utf-8",
             errors="replace",
-            env=environment(),
+            env={**environment(), **(variables or {})},
             cwd="/",
             timeout=timeout_seconds,
         )

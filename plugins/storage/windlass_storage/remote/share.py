@@ -1,9 +1,15 @@
-"""A share, as the parameters of a StorageClass and the attributes of its volumes describe it. Pure."""
+"""A share, as the parameters of a StorageClass and the attributes of its volumes describe it. Pure.
 
+A volume's attributes are immutable. Once a share's address has changed, the class's Secret therefore has the current
+one, which takes precedence. It changes there in one write with the credentials, so that those of one server are never
+sent to another.
+"""
+
+import json
 import posixpath
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Self
 from urllib.parse import unquote, urlsplit
 
@@ -15,6 +21,8 @@ SYSTEM = "kube-system"
 DIRECTORY = "directory"
 RCLONE_SCHEMES = ("s3", "sftp", "webdav", "webdavs")
 FORMS = "nfs://HOST/EXPORT, /DIRECTORY, s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or webdavs://USER@HOST/PATH"
+LOCATION = "windlass.location"
+"""The Secret's key for the current parameters. As JSON, they match no part of a message, which would be redacted."""
 _NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
 _HOST = re.compile(r"[a-z0-9:][a-z0-9_.:-]*")
 
@@ -28,6 +36,8 @@ class Address:
     host: str = ""
     port: int | None = None
     user: str = ""
+    needs_endpoint: bool = False
+    """Whether an S3 bucket is known not to be at Amazon's default endpoint."""
 
     @property
     def uses_rclone(self) -> bool:
@@ -77,6 +87,7 @@ class Share:
     id: str
     owner: str
     options: str = ""
+    needs_endpoint: bool = False
 
     @classmethod
     def of(cls, parameters: Mapping[str, str]) -> Self:
@@ -86,18 +97,38 @@ class Share:
             raise invalid(f"the parameters lack {', '.join(missing)}; create the class with `windlass storage add`")
         parse_address(parameters["url"])
         share_id = checked_name(parameters["share"])
-        return cls(parameters["url"], share_id, checked_name(parameters["owner"]), parameters.get("options", ""))
+        owner = checked_name(parameters["owner"])
+        needs_endpoint = parameters.get("needsEndpoint") == "true"
+        return cls(parameters["url"], share_id, owner, parameters.get("options", ""), needs_endpoint)
+
+    def according_to(self, secret: Mapping[str, str]) -> Self:
+        """Return the share at the address that its class's Secret has, if any. Raises VolumeDriverError."""
+        if LOCATION not in secret:
+            return self
+        try:
+            current = self.of(json.loads(secret[LOCATION]))
+        except (ValueError, TypeError, AttributeError):
+            raise invalid(f"the key {LOCATION} of the class's Secret is damaged; run `windlass storage add`") from None
+        if current.id != self.id:  # a later class of the same name
+            return self
+        return replace(self, url=current.url, options=current.options)
+
+    def location(self) -> dict[str, str]:
+        """Return what `according_to` reads."""
+        return {LOCATION: json.dumps(self.parameters(), sort_keys=True)}
 
     @property
     def address(self) -> Address:
         """The parts of the URL."""
-        return parse_address(self.url)
+        return replace(parse_address(self.url), needs_endpoint=self.needs_endpoint)
 
     def parameters(self) -> dict[str, str]:
         """Return what `of` reads."""
         found = {"url": self.url, "share": self.id, "owner": self.owner}
         if self.options:
             found["options"] = self.options
+        if self.needs_endpoint:
+            found["needsEndpoint"] = "true"
         return found
 
 

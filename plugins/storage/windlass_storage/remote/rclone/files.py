@@ -1,9 +1,11 @@
 """Configures rclone for a share, and changes its files without a mount. Blocks, and raises ShareError or OSError.
 
-The keys of the class's Secret are options of rclone's backend. They reach rclone only in files that root alone can
-read.
+The keys of the class's Secret are options of rclone's backend. They reach rclone in its environment, which only root
+can read. Its configuration file would not do, whose parser interprets backticks, quotes, spaces and `%(name)s`.
 """
 
+import json
+import os
 import re
 from collections.abc import Mapping
 from functools import lru_cache
@@ -11,8 +13,10 @@ from pathlib import Path
 from urllib.parse import quote
 
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_storage.remote.programs import require, run
-from windlass_storage.remote.share import Address
+from windlass_storage.remote.programs import run
+from windlass_storage.remote.rclone import host_keys
+from windlass_storage.remote.rclone.version import find_rclone
+from windlass_storage.remote.share import LOCATION, Address
 from windlass_storage.remote.worker.layout import ShareError
 
 FILE_OPTIONS = ("key_file", "known_hosts_file")
@@ -26,24 +30,79 @@ NOT_FOUND = (3, 4)
 REQUEST_SECONDS = 60.0
 UNLIMITED_BYTES = 1 << 50
 """What rclone's mounts report for a service without a quota."""
-_REJECTED = re.compile(r"Unauthorized|Forbidden|unable to authenticate|InvalidAccessKeyId|SignatureDoesNotMatch")
+IGNORES_VERSION_IDS = (1, 61)
+"""An earlier rclone requests an upload's version ID afterwards. Cloudflare R2 returns one, but does not serve it."""
+SELECTS_HOST_KEYS = (1, 63)
+"""The first rclone with the option `host_key_algorithms`."""
+_REJECTED = re.compile(
+    r"Unauthorized|Forbidden|unable to authenticate|InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken"
+    r"|unexpected message type 51"  # SSH's response to a wrong password
+)
+_UNUSABLE = re.compile(r"[\0\r\n\ud800-\udfff]")
 _LOG_TIME = re.compile(r"^[\d/]+ [\d:]+ ")
+
+
+def require_rclone() -> str:
+    """Return the path of an rclone that is recent enough."""
+    return find_rclone().path
+
+
+def remote_environment(directory: Path, address: Address, secret: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables that define rclone's remote `share`. The files that they name are written to `directory`."""
+    options = _options(directory, address, secret)
+    variables = {f"RCLONE_CONFIG_SHARE_{key.upper()}": value for key, value in options.items()}
+    return {"RCLONE_CONFIG": os.devnull, **variables}
 
 
 def write_config(directory: Path, address: Address, secret: Mapping[str, str]) -> Path:
     """Write the configuration of the remote `share`, and return its path."""
-    options = _backend(address)
-    for key, value in secret.items():
-        if key in FILE_OPTIONS:
-            write_atomically(directory / key, value)
-            options[key] = str(directory / key)
-        elif not value.isprintable():
-            raise ShareError(f"the key {key} of the class's Secret contains a line break or a control character")
-        else:
-            options[key] = _obscured(value) if key in OBSCURED_OPTIONS else value
+    options = _options(directory, address, secret)
     path = directory / "rclone.conf"
     write_atomically(path, "[share]\n" + "".join(f"{key} = {value}\n" for key, value in options.items()))
     return path
+
+
+def _options(directory: Path, address: Address, secret: Mapping[str, str]) -> dict[str, str]:
+    given = {key: value for key, value in secret.items() if key != LOCATION}
+    _require_server(address, given)
+    for key, value in given.items():
+        if key not in FILE_OPTIONS and _UNUSABLE.search(value):
+            raise ShareError(f"the key {key} of the class's Secret contains a line break, or is not text")
+    version = find_rclone().version
+    options = _backend(address)
+    if address.scheme == "s3" and version < IGNORES_VERSION_IDS:
+        options["no_head"] = "true"  # the server still verifies each request's Content-MD5
+    if address.scheme == "sftp":
+        if version < SELECTS_HOST_KEYS:
+            given["known_hosts_file"] = host_keys.with_other_keys(directory, address, given)
+        elif algorithms := host_keys.algorithms(address, given["known_hosts_file"]):
+            options["host_key_algorithms"] = algorithms
+    for key, value in given.items():
+        if key in FILE_OPTIONS:
+            write_atomically(directory / key, value)
+            options[key] = str(directory / key)
+        else:
+            options[key] = _obscured(value) if key in OBSCURED_OPTIONS else value
+    return options
+
+
+def _require_server(address: Address, secret: Mapping[str, str]) -> None:
+    """Reject a Secret with which rclone could reach another server than the class's."""
+    is_anonymous = address.scheme in ("webdav", "webdavs") and not address.user
+    if not secret and not is_anonymous:
+        raise ShareError(
+            "the node has not read the class's Secret yet, or that is empty, so the server was not contacted",
+            "Unavailable",
+        )
+    if address.scheme == "sftp" and not secret.get("known_hosts_file"):  # rclone would trust any server
+        raise ShareError("the class's Secret lacks the server's keys; run `windlass storage add` with --known-hosts")
+    if address.scheme != "s3" or "endpoint" in secret:  # an empty endpoint declares Amazon's
+        return
+    if address.needs_endpoint or secret.get("provider", "AWS") != "AWS" or not secret.get("access_key_id"):
+        raise ShareError(
+            "the class's Secret lacks the server's endpoint; run `windlass storage add` with --endpoint URL, "
+            "or with `-o endpoint=` if the bucket is at Amazon"
+        )
 
 
 def _backend(address: Address) -> dict[str, str]:
@@ -66,7 +125,7 @@ def remote_path(address: Address, path: str) -> str:
 
 @lru_cache(maxsize=32)
 def _obscured(password: str) -> str:
-    done = run(require("rclone"), "obscure", "--config=/dev/null", "-", given=password)
+    done = run(require_rclone(), "obscure", "--config=/dev/null", "-", given=password)
     if done.returncode:
         raise ShareError(f"`rclone obscure` exited with {done.returncode}", "Internal")
     return done.stdout.strip()
@@ -87,12 +146,12 @@ def explain(log: str, secret: Mapping[str, str]) -> str:
 
 
 class RcloneFiles:
-    """Implements `Files`. It writes its configuration into `directory`."""
+    """Implements `Files`. It writes the Secret's files into `directory`."""
 
     def __init__(self, directory: Path, address: Address, secret: Mapping[str, str]) -> None:
         self._address = address
         self._secret = secret
-        self._config = write_config(directory, address, secret)
+        self._variables = remote_environment(directory, address, secret)
 
     def read(self, path: str) -> str:
         """Return a file's text, or ''."""
@@ -119,14 +178,21 @@ class RcloneFiles:
         self._run("deletefile", path)
 
     def remove_tree(self, path: str) -> None:
-        """Remove a directory and its content."""
+        """Remove a directory and its content. A versioned bucket keeps the versions."""
+        # S3's own purge deletes every version. Without it, rclone deletes each file as a pod would.
+        verb = "purge --disable=Purge" if self._address.scheme == "s3" else "purge"
         try:
-            self._run("purge", path, timeout_seconds=None)
+            self._run(verb, path, timeout_seconds=None)
         except ShareError:
             # Each backend has another error for a missing directory.
             parent, _, name = path.rpartition("/")
             if name in self.names(parent):
                 raise
+
+    def measure(self, path: str) -> tuple[int, int]:
+        """Return the size and the number of the files below a directory. S3 lists a thousand in one request."""
+        found = json.loads(self._run("size --json", path, timeout_seconds=None))
+        return found["bytes"], found["count"]
 
     def free_bytes(self) -> int:
         """Return a nominal value: most services report none."""
@@ -140,12 +206,25 @@ class RcloneFiles:
         may_be_missing: bool = False,
         timeout_seconds: float | None = REQUEST_SECONDS,
     ) -> str:
-        flags = (f"--config={self._config}", "--retries=1", "--low-level-retries=2", "--contimeout=20s")
+        flags = ("--retries=1", "--low-level-retries=2", "--contimeout=20s")
         remotes = (remote_path(self._address, path) for path in paths)
-        done = run(require("rclone"), *verb.split(), *flags, *remotes, given=given, timeout_seconds=timeout_seconds)
+        command = (require_rclone(), *verb.split(), *flags, *remotes)
+        done = run(*command, given=given, variables=self._variables, timeout_seconds=timeout_seconds)
         if may_be_missing and done.returncode in NOT_FOUND:
             return ""
         if done.returncode:
             message = explain(done.stderr, self._secret) or f"rclone exited with {done.returncode}"
-            raise ShareError(message, "Unavailable")
+            raise ShareError(message + self._host_key_advice(done.stderr), "Unavailable")
         return done.stdout
+
+    def _host_key_advice(self, log: str) -> str:
+        if "knownhosts: key" not in log:
+            return ""
+        command = host_keys.keyscan_command(self._address)
+        advice = f"; verify the keys that `{command}` prints, and pass all to `windlass storage add --known-hosts`"
+        if "key mismatch" in log and find_rclone().version < SELECTS_HOST_KEYS:
+            advice += (
+                ". If the file has only some of them, the node's ssh could not log in to learn the others: "
+                "check the credentials, and that ssh is installed"
+            )
+        return advice

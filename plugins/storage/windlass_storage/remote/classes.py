@@ -1,15 +1,17 @@
 """The API objects of `windlass storage`: a StorageClass, and the Secret with its credentials."""
 
+import json
 from base64 import b64decode, b64encode
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 
-from windlass import NotFoundError, Obj, WindlassError
-from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS, STORAGECLASSES
+from windlass import AlreadyExistsError, NotFoundError, Obj, WindlassError
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, SECRETS, STORAGECLASSES
 from windlass.client import Client
 from windlass.objects import annotations_of
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESPACE
-from windlass_kinds.objects.volumes import is_default_class
-from windlass_storage.remote.share import PROVISIONER, SYSTEM, Share
+from windlass_kinds.objects.volumes import claims_of, is_default_class
+from windlass_storage.remote.share import DRIVER, PROVISIONER, SYSTEM, Share
 
 SECRET_TYPE = "windlass.dev/storage"  # noqa: S105 - not a password
 """Marks the Secrets that `windlass storage` may replace and delete."""
@@ -17,6 +19,10 @@ IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
 IS_DEFAULT_BETA = "storageclass.beta.kubernetes.io/is-default-class"
 REPLACED_DEFAULTS = "windlass.dev/replaced-defaults"
 """The earlier default classes, newest first. `remove` restores the first that still exists."""
+SECRET_CLASS = "volume.windlass.dev/secret-class"  # noqa: S105 - a key
+"""A PersistentVolume's annotation: the class whose Secret a node must have read before it uses the volume."""
+REPLACEMENT = "windlass.dev/replacement-class"
+"""An annotation of the Secret while its class is being replaced: the new class, as JSON."""
 
 
 async def all_classes(client: Client) -> dict[str, Obj]:
@@ -39,7 +45,7 @@ def new_class(name: str, share: Share, reclaim_policy: str) -> Obj:
     """Build a StorageClass. Pure."""
     parameters = share.parameters()
     if share.address.uses_rclone:
-        parameters |= {SECRET_NAME: _secret_name(name), SECRET_NAMESPACE: SYSTEM}
+        parameters |= _secret_parameters(name)
     return {
         "metadata": {"name": name},
         "provisioner": PROVISIONER,
@@ -48,6 +54,95 @@ def new_class(name: str, share: Share, reclaim_policy: str) -> Obj:
         "volumeBindingMode": "WaitForFirstConsumer",
         "allowVolumeExpansion": True,
     }
+
+
+def changed_class(existing: Obj, share: Share, reclaim_policy: str, *, has_secret: bool) -> Obj:
+    """Build the replacement of a class, with whatever else an administrator has set in it. Pure."""
+    metadata = {key: value for key, value in existing["metadata"].items() if key in ("name", "labels", "annotations")}
+    parameters = {key: value for key, value in existing["parameters"].items() if key != "options"}
+    parameters |= share.parameters()
+    if has_secret:
+        parameters |= _secret_parameters(metadata["name"])
+    return {**existing, "metadata": metadata, "parameters": parameters, "reclaimPolicy": reclaim_policy}
+
+
+async def replace_class(client: Client, existing: Obj, wanted: Obj) -> None:
+    """Change a class's immutable fields. Its claims and volumes refer to it only by name.
+
+    The class alone names the share's marker. So its Secret has a copy meanwhile, for `finish_replacement`.
+    """
+    name = existing["metadata"]["name"]
+    if await _find_secret(client, name) is None:
+        await write_credentials(client, name, {})
+    await _note_replacement(client, name, json.dumps(wanted))
+    await client.delete(STORAGECLASSES, name, uid=existing["metadata"]["uid"])
+    await finish_replacement(client, name)
+
+
+async def finish_replacement(client: Client, name: str) -> None:
+    """Create the class that `replace_class` has deleted, also if that was in a command that was interrupted."""
+    secret = await _find_secret(client, name)
+    if secret is None or REPLACEMENT not in annotations_of(secret):
+        return
+    wanted = json.loads(annotations_of(secret)[REPLACEMENT])
+    with suppress(AlreadyExistsError):
+        await client.create(STORAGECLASSES, wanted)
+    if secret.get("data") or SECRET_NAME in wanted["parameters"]:
+        await _note_replacement(client, name, None)
+    else:
+        await delete_credentials(client, name)
+
+
+async def _note_replacement(client: Client, name: str, wanted: str | None) -> None:
+    patch = {"metadata": {"annotations": {REPLACEMENT: wanted}}}
+    await client.patch(SECRETS, _secret_name(name), patch, SYSTEM)
+
+
+async def volumes_on(client: Client, share: Share) -> list[Obj]:
+    """Return the PersistentVolumes of a share, at whichever address they were created."""
+    found = []
+    for volume in (await client.list(PERSISTENTVOLUMES))["items"]:
+        source = volume["spec"].get("csi") or {}
+        attributes = source.get("volumeAttributes") or {}
+        if source.get("driver") == DRIVER and attributes.get("share") == share.id:
+            found.append(volume)
+    return found
+
+
+async def require_secret(client: Client, name: str, volumes: Iterable[Obj]) -> None:
+    """Make volumes fail without their class's Secret, instead of using the address in their attributes."""
+    patch = {"metadata": {"annotations": {SECRET_CLASS: name}}}
+    for volume in volumes:
+        if SECRET_CLASS not in annotations_of(volume):
+            with suppress(NotFoundError):
+                await client.patch(PERSISTENTVOLUMES, volume["metadata"]["name"], patch)
+
+
+async def retain(client: Client, volumes: Iterable[Obj]) -> None:
+    """Keep the data of bound volumes when their claims are deleted."""
+    patch = {"spec": {"persistentVolumeReclaimPolicy": "Retain"}}
+    for volume in volumes:
+        if volume.get("status", {}).get("phase") == "Bound":
+            with suppress(NotFoundError):
+                await client.patch(PERSISTENTVOLUMES, volume["metadata"]["name"], patch)
+
+
+async def pods_with(client: Client, volumes: Iterable[Obj]) -> list[str]:
+    """Return NAMESPACE/NAME of the pods that may have mounted one of the volumes."""
+    references = [volume["spec"].get("claimRef") or {} for volume in volumes]
+    claims = {(reference.get("namespace"), reference.get("name")) for reference in references}
+    found = []
+    for pod in (await client.list(PODS))["items"]:
+        namespace = pod["metadata"]["namespace"]
+        has_ended = pod.get("status", {}).get("phase") in ("Succeeded", "Failed")
+        has_claim = any((namespace, claim) in claims for claim, _ in claims_of(pod))
+        if has_claim and pod["spec"].get("nodeName") and not has_ended:
+            found.append(f"{namespace}/{pod['metadata']['name']}")
+    return sorted(found)
+
+
+def _secret_parameters(name: str) -> dict[str, str]:
+    return {SECRET_NAME: _secret_name(name), SECRET_NAMESPACE: SYSTEM}
 
 
 def _secret_name(name: str) -> str:

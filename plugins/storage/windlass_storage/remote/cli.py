@@ -5,6 +5,7 @@ import secrets
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 import click
@@ -13,16 +14,23 @@ from windlass import Obj, VolumeDriverError, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMES, STORAGECLASSES
 from windlass.client import Client
 from windlass.commands import Columns, Seconds, plugin_options
+from windlass.plugin.interfaces.volume_secrets import SECRET_NAME
 from windlass_kinds.objects.volumes import is_default_class
 from windlass_storage.remote import classes, credentials
-from windlass_storage.remote.node_checks import NodeChecks, nodes_to_check, trial_secret
-from windlass_storage.remote.share import PROVISIONER, Share, parse_address
+from windlass_storage.remote.node_checks import NodeChecks, nodes_to_check, require_changeable_addresses, trial_secret
+from windlass_storage.remote.share import LOCATION, PROVISIONER, Share, parse_address
 
 PLUGIN = "windlass-storage-remote"
 NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 FILES_ONLY = (
-    "note: this storage is for files, not databases: it has no locks, and uploads a file only after it is closed"
+    "note: this storage is for files, not databases: a file is uploaded as a whole when it is closed or synced, "
+    "and there are no locks between nodes, links or modes"
 )
+POLICY_CHANGED = {
+    "Retain": "its reclaim policy was changed to Retain, also for the existing claims",
+    "Delete": "its reclaim policy was changed to Delete for new claims; an existing PersistentVolume keeps its own "
+    "until you change its spec.persistentVolumeReclaimPolicy",
+}
 storage = click.Group("storage", help="Keep volumes on NFS, a shared directory or S3.")
 
 
@@ -38,7 +46,7 @@ storage = click.Group("storage", help="Keep volumes on NFS, a shared directory o
 @click.option("-o", "--option", multiple=True, help="NFS mount option, or KEY=VALUE for rclone's backend. Repeatable.")
 @click.option("--password-file", type=click.File("rb"), help="File with the password or S3's secret key; - for stdin.")
 @click.option("--access-key-id", help="S3: the access key.  [default: $AWS_ACCESS_KEY_ID]")
-@click.option("--endpoint", metavar="URL", help="S3: the server, unless it is Amazon's.")
+@click.option("--endpoint", metavar="URL", help="S3: the server, unless it is Amazon's.  [default: $AWS_ENDPOINT_URL]")
 @click.option("--key-file", type=click.File("rb"), help="SFTP: a private key, instead of a password.")
 @click.option("--known-hosts", type=click.File("rb"), help="SFTP: file with the server's public keys.")
 @click.option("--skip-node", multiple=True, metavar="NODE", help="Do not check from this node. Repeatable.")
@@ -50,7 +58,8 @@ async def add(client: Client, name: str, address: str, **flags: Any) -> None:
     ADDRESS is nfs://HOST/EXPORT, a directory that every node has mounted, s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or
     webdavs://USER@HOST/PATH. S3, SFTP and WebDAV are for files, not databases.
 
-    Run it again to change the credentials, or to check new nodes.
+    Run it again to check new nodes, or to change the address, credentials, options or reclaim policy. Nothing changes
+    unless every node finds the share's marker file at the address.
     """
     if not NAME.fullmatch(name):
         raise click.BadParameter("use up to 63 lowercase letters, digits and dashes", param_hint="NAME")
@@ -58,22 +67,12 @@ async def add(client: Client, name: str, address: str, **flags: Any) -> None:
         parsed = parse_address(address)
     except VolumeDriverError as error:
         raise click.BadParameter(str(error), param_hint="ADDRESS") from error
+    await classes.finish_replacement(client, name)
     existing = await classes.find_class(client, name)
-    share = _share(name, address, flags, existing)
-    stored = await classes.read_credentials(client, name)
-    # A Secret that outlived its class may be for another server.
-    secret = credentials.gather(parsed, flags, stored if existing else {})
-    nodes = await nodes_to_check(client, flags["skip_node"])
-    async with trial_secret(client, secret) as secret_name:
-        await _check(NodeChecks(client, share, secret_name, flags["timeout"]), nodes, is_new=existing is None)
-    click.echo(f"{address} is writable from {', '.join(nodes)}")
-    if parsed.uses_rclone:
-        await classes.write_credentials(client, name, secret)
     if existing is None:
-        await client.create(STORAGECLASSES, classes.new_class(name, share, flags["reclaim_policy"] or "Delete"))
-        click.echo(f"StorageClass {name} created")
+        await _create(client, name, address, flags)
     else:
-        click.echo(f"StorageClass {name} exists" + ("" if secret == stored else "; its credentials were updated"))
+        await _update(client, existing, address, flags)
     if flags["default"]:
         await classes.make_default(client, name)
         click.echo(f"{name} is the default for new claims")
@@ -81,21 +80,100 @@ async def add(client: Client, name: str, address: str, **flags: Any) -> None:
         click.echo(FILES_ONLY)
 
 
-def _share(name: str, url: str, flags: Mapping[str, Any], existing: Obj | None) -> Share:
-    """Return a new share, or that of the existing class if the arguments agree with it."""
+async def _create(client: Client, name: str, url: str, flags: Mapping[str, Any]) -> None:
     address = parse_address(url)
+    # A Secret that outlived its class may be for another server.
+    secret = credentials.gather(address, flags, {})
+    owner = f"{name}-{secrets.token_hex(6)}"
     options = ",".join(flags["option"]) if address.scheme == "nfs" else ""
-    if existing is None:
-        owner = f"{name}-{secrets.token_hex(6)}"
-        return Share(url, owner, owner, options)
-    share = Share.of(existing.get("parameters") or {})
-    has_same_policy = flags["reclaim_policy"] in (None, existing["reclaimPolicy"])
-    if share.address != address or options not in ("", share.options) or not has_same_policy:
+    share = Share(url, owner, owner, options, needs_endpoint=bool(secret.get("endpoint")))
+    await _check_from_nodes(client, share, secret, flags, is_new=True)
+    if address.uses_rclone:
+        await classes.write_credentials(client, name, secret)
+    await client.create(STORAGECLASSES, classes.new_class(name, share, flags["reclaim_policy"] or "Delete"))
+    click.echo(f"StorageClass {name} created")
+
+
+async def _update(client: Client, existing: Obj, url: str, flags: Mapping[str, Any]) -> None:
+    """Apply the arguments to a class. The same command completes one that was interrupted."""
+    name = existing["metadata"]["name"]
+    current = Share.of(existing.get("parameters") or {})
+    share = _changed_share(name, current, url, flags)
+    stored = await classes.read_credentials(client, name)
+    known = {key: value for key, value in stored.items() if key != LOCATION}
+    checked = credentials.gather(share.address, flags, known, is_new=False)
+    if share != current:
+        await require_changeable_addresses(client)
+    await _check_from_nodes(client, replace(share, url=url), checked, flags, is_new=False)
+
+    volumes = await classes.volumes_on(client, share)
+    # A lost Secret may have had a location, which the volumes' attributes then show.
+    has_moved = share != current or LOCATION in stored or any(_is_elsewhere(volume, share) for volume in volumes)
+    secret = (checked | share.location()) if has_moved else checked
+    has_secret = bool(secret) or share.address.uses_rclone or SECRET_NAME in existing["parameters"]
+    if has_secret:
+        await classes.write_credentials(client, name, secret)
+    policy = flags["reclaim_policy"] or existing["reclaimPolicy"]
+    has_new_policy = policy != existing["reclaimPolicy"]
+    if has_new_policy and policy == "Retain":
+        await classes.retain(client, volumes)
+    wanted = classes.changed_class(existing, share, policy, has_secret=has_secret)
+    if has_new_policy or wanted["parameters"] != existing["parameters"]:
+        await classes.replace_class(client, existing, wanted)
+    if has_moved:
+        await classes.require_secret(client, name, volumes)
+
+    click.echo(f"StorageClass {name} exists" + ("" if checked == known else "; its credentials were updated"))
+    if has_new_policy:
+        click.echo(POLICY_CHANGED[policy])
+    if share != current:
+        await _report_move(client, current, share, volumes)
+
+
+def _changed_share(name: str, current: Share, url: str, flags: Mapping[str, Any]) -> Share:
+    """Return a class's share with the given address and mount options."""
+    address = parse_address(url)
+    # A node could not end a running mount in the way of another protocol.
+    schemes = {address.scheme, current.address.scheme}
+    if len(schemes) > 1 and schemes != {"webdav", "webdavs"}:
         raise WindlassError(
-            f"StorageClass {name} exists for {share.url}, and its address, mount options and reclaim policy cannot "
-            f"change; choose another name, or run `windlass storage remove {name}` first"
+            f"StorageClass {name} exists for {current.url}, and its protocol cannot change; add {url} under another "
+            "name, and move each claim there with `windlass volumes move CLAIM --storage-class NAME`"
         )
+    share = current
+    if address != parse_address(current.url):
+        share = replace(share, url=url)
+    if address.scheme == "nfs" and flags["option"]:
+        share = replace(share, options=",".join(flags["option"]))
     return share
+
+
+def _is_elsewhere(volume: Obj, share: Share) -> bool:
+    attributes = volume["spec"]["csi"]["volumeAttributes"]
+    return (attributes.get("url"), attributes.get("options", "")) != (share.url, share.options)
+
+
+async def _report_move(client: Client, earlier: Share, share: Share, volumes: Sequence[Obj]) -> None:
+    if share.url != earlier.url:
+        click.echo(f"its address was changed from {earlier.url}")
+    if share.options != earlier.options:
+        click.echo(f"its mount options were changed to {share.options or 'the defaults'}")
+    if share.address.uses_rclone:
+        return
+    pods = await classes.pods_with(client, volumes)
+    if pods:
+        click.echo(f"warning: running containers keep the earlier mount; recreate the pods {', '.join(pods)}", err=True)
+
+
+async def _check_from_nodes(
+    client: Client, share: Share, secret: Mapping[str, str], flags: Mapping[str, Any], *, is_new: bool
+) -> None:
+    nodes = await nodes_to_check(client, flags["skip_node"])
+    async with trial_secret(client, secret) as secret_name:
+        await _check(NodeChecks(client, share, secret_name, flags["timeout"]), nodes, is_new=is_new)
+    click.echo(f"{share.url} is writable from {', '.join(nodes)}")
+    if secret.get("session_token"):
+        click.echo(credentials.EXPIRY_WARNING, err=True)
 
 
 async def _check(checks: NodeChecks, nodes: Sequence[str], *, is_new: bool) -> None:
@@ -135,6 +213,7 @@ async def list_storage(client: Client) -> None:
 @plugin_options(PLUGIN)
 async def remove(client: Client, name: str) -> None:
     """Remove an unused StorageClass and its credentials. Nothing is deleted in the service."""
+    await classes.finish_replacement(client, name)
     found = await classes.find_class(client, name)
     if found is None:
         raise WindlassError(f"there is no storage {name}; `windlass storage list` shows all")

@@ -2,13 +2,14 @@
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import IO, Any
 
 import click
 
 from windlass.commands import is_interactive, prompt_secret
 from windlass_storage.remote.rclone.files import FILE_OPTIONS, SECRET_OPTIONS
+from windlass_storage.remote.rclone.host_keys import keyscan_command
 from windlass_storage.remote.share import RCLONE_SCHEMES, Address
 
 SCHEMES_OF_FLAGS = {
@@ -21,10 +22,23 @@ SCHEMES_OF_FLAGS = {
 }
 AWS_KEYS = ("access_key_id", "secret_access_key", "session_token")
 RESERVED = ("type", "url", "host", "port", "user", "key_pem", *FILE_OPTIONS, *SECRET_OPTIONS)
+ENDPOINT_VARIABLES = ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
+REGION_VARIABLES = ("AWS_REGION", "AWS_DEFAULT_REGION")
+MAX_KIBIBYTES = {"--password-file": 32, "--key-file": 32, "--known-hosts": 960}
+"""Together, they are the most that a Secret can have."""
+EXPIRY_WARNING = (
+    "warning: these credentials have a session token, which expires, usually within hours. All volumes of the class "
+    "then fail until you run this command again with new credentials. Prefer an access key that needs no token."
+)
 
 
-def gather(address: Address, flags: Mapping[str, Any], stored: Mapping[str, str]) -> dict[str, str]:
-    """Return the stored credentials, updated with the given ones. Raises click.UsageError."""
+def gather(
+    address: Address, flags: Mapping[str, Any], stored: Mapping[str, str], *, is_new: bool = True
+) -> dict[str, str]:
+    """Return the stored credentials, updated with the given ones. Raises click.UsageError.
+
+    The environment chooses the server and the region only if the class `is_new`.
+    """
     for flag, schemes in SCHEMES_OF_FLAGS.items():
         if flags[flag] and address.scheme not in schemes:
             raise click.UsageError(f"--{flag.replace('_', '-')} applies only to {', '.join(schemes)}")
@@ -34,9 +48,10 @@ def gather(address: Address, flags: Mapping[str, Any], stored: Mapping[str, str]
     password = "pass"  # noqa: S105 - the option's name
     if address.scheme == "s3":
         password = "secret_access_key"  # noqa: S105 - the option's name
-        _add_s3(found, flags)
+        _add_s3_server(found, flags, is_new=is_new, is_lost=not is_new and not stored)
+        _add_s3_keys(found, flags)
     elif address.scheme == "sftp":
-        _add_sftp(found, flags)
+        _add_sftp(found, flags, address)
     needs_user = address.scheme == "sftp" or (flags["password_file"] and address.scheme != "s3")
     if needs_user and not address.user:
         raise click.UsageError(f"name the user in the address: {address.scheme}://USER@{address.host}")
@@ -59,12 +74,43 @@ def _backend_option(option: str) -> tuple[str, str]:
     return key, value
 
 
-def _add_s3(found: dict[str, str], flags: Mapping[str, Any]) -> None:
+def _add_s3_server(found: dict[str, str], flags: Mapping[str, Any], *, is_new: bool, is_lost: bool) -> None:
+    is_chosen = any(option.startswith("endpoint=") for option in flags["option"])
+    variable = _first_set(ENDPOINT_VARIABLES)
+    if os.environ.get("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "").lower() == "true":
+        variable = ""
     if flags["endpoint"]:
-        if not re.fullmatch(r"https?://[^@\s]+", flags["endpoint"]):
-            raise click.UsageError("--endpoint: expected a URL such as https://s3.example.com")
-        found["endpoint"] = flags["endpoint"]
-        found.setdefault("provider", "Other")
+        _set_endpoint(found, flags["endpoint"], "--endpoint")
+    elif is_chosen:
+        if not found["endpoint"]:
+            found.pop("provider", None)
+    elif is_lost:
+        raise click.UsageError(
+            "the class's Secret is lost, and with it the server's address; "
+            "pass --endpoint URL, or `-o endpoint=` if the bucket is at Amazon"
+        )
+    elif variable and is_new:
+        _set_endpoint(found, os.environ[variable], f"${variable}")
+        click.echo(f"using the endpoint {found['endpoint']} from ${variable}", err=True)
+    elif variable and os.environ[variable] != found.get("endpoint"):
+        click.echo(f"note: ${variable} is ignored for an existing class; --endpoint changes its server", err=True)
+    region_variable = _first_set(REGION_VARIABLES)
+    if region_variable and is_new:
+        found.setdefault("region", os.environ[region_variable])
+
+
+def _first_set(variables: Sequence[str]) -> str:
+    return next((name for name in variables if os.environ.get(name)), "")
+
+
+def _set_endpoint(found: dict[str, str], url: str, source: str) -> None:
+    if not re.fullmatch(r"https?://[^@\s]+", url):
+        raise click.UsageError(f"{source}: expected a URL such as https://s3.example.com")
+    found["endpoint"] = url
+    found.setdefault("provider", "Other")
+
+
+def _add_s3_keys(found: dict[str, str], flags: Mapping[str, Any]) -> None:
     if flags["access_key_id"]:
         if flags["access_key_id"] != found.get("access_key_id"):
             _forget_keys(found)
@@ -82,19 +128,27 @@ def _forget_keys(found: dict[str, str]) -> None:
         found.pop(key, None)
 
 
-def _add_sftp(found: dict[str, str], flags: Mapping[str, Any]) -> None:
+def _add_sftp(found: dict[str, str], flags: Mapping[str, Any], address: Address) -> None:
     if flags["key_file"]:
         found["key_file"] = _read(flags["key_file"], "--key-file")
         found.pop("key_file_pass", None)
     if flags["known_hosts"]:
         found["known_hosts_file"] = _read(flags["known_hosts"], "--known-hosts")
     if "known_hosts_file" not in found:  # rclone would trust any server
-        raise click.UsageError("pass the server's public keys with --known-hosts; `ssh-keyscan HOST` prints them")
+        command = keyscan_command(address)
+        raise click.UsageError(f"pass the server's public keys with --known-hosts; `{command}` prints them")
 
 
 def _read(file: IO[bytes], flag: str) -> str:
+    limit = MAX_KIBIBYTES[flag] * 1024
     try:
-        text = file.read().decode("utf-8-sig")
+        content = file.read(limit + 1)
+    except OSError as error:
+        raise click.UsageError(f"{flag}: cannot read the file: {error.strerror}") from None
+    if len(content) > limit:
+        raise click.UsageError(f"{flag}: the file is larger than {MAX_KIBIBYTES[flag]} KiB; is it the right one?")
+    try:
+        text = content.decode("utf-8-sig")
     except UnicodeDecodeError:
         raise click.UsageError(f"{flag}: the file is not UTF-8 text") from None
     if not text.strip():

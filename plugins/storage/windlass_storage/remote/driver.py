@@ -11,6 +11,7 @@ from windlass import Obj, VolumeDriverError
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
+from windlass.plugin.interfaces.unsent_writes import UnsentWrites
 from windlass.plugin.interfaces.volume import (
     CreatedVolume,
     CreateVolumeRequest,
@@ -77,10 +78,11 @@ class RemoteDriver:
         if request.snapshot:
             raise invalid(f"{PROVISIONER} does not support snapshots")
         name = checked_name(request.name)
-        share = Share.of(request.parameters)
+        share = Share.of(request.parameters).according_to(class_secret())
         source = ""
         if request.source is not None:
             source_share, source_name = locate(request.source)
+            source_share = source_share.according_to(class_secret())
             if (source_share.id, source_share.url) != (share.id, share.url):
                 raise invalid("a clone must have the StorageClass of its source")
             source = await self._calls.on_share(self._service(source_share), "data_of", source_name)
@@ -91,7 +93,8 @@ class RemoteDriver:
     async def delete_volume(self, persistent_volume: Obj) -> None:
         """Remove the volume's directory, if this class created it."""
         share, name = locate(persistent_volume)
-        if (share, name) in self._staged.values():
+        in_use = {(staged.id, staged.owner, volume) for staged, volume in self._staged.values()}
+        if (share.id, share.owner, name) in in_use:
             raise VolumeDriverError(f"volume {name} is in use on this node", reason="FailedPrecondition")
         await self._calls.on_share(self._service(share), "delete", name)
 
@@ -210,6 +213,17 @@ class RemoteDriver:
         except VolumeDriverError as error:
             return str(error)
 
+    async def node_get_unsent_writes(self, persistent_volume: Obj, staging: str) -> UnsentWrites:
+        """Return the files that only this node has. The kernel's mounts have none that outlive their `close`."""
+        service, mount = await self._mount_of(persistent_volume, staging)
+        if not isinstance(service, RcloneService):
+            return UnsentWrites()
+        with driver_errors():
+            unsent = await asyncio.to_thread(service.unsent_writes, mount)
+        if unsent.set_aside:
+            self._may_have_unsent = True
+        return unsent
+
     async def degradations(self) -> list[Degradation]:
         """Report the writes that were set aside, until an administrator has removed them."""
         directory = self._state_dir / UNSENT
@@ -276,9 +290,10 @@ class RemoteDriver:
         return Published(request.target, readonly=True)
 
     def _service(self, share: Share, secret: Mapping[str, str] | None = None) -> Service:
+        credentials = class_secret() if secret is None else secret
+        share = share.according_to(credentials)
         if not share.address.uses_rclone:
             return KernelService(share, self._state_dir)
-        credentials = class_secret() if secret is None else secret
         return RcloneService(share, self._state_dir, self._node_name, frozenset(credentials.items()))
 
     async def _mount_of(self, persistent_volume: Obj, staging: str) -> tuple[Service, Staging]:
@@ -287,8 +302,14 @@ class RemoteDriver:
         is_exclusive = {"ReadWriteMany", "ReadOnlyMany"}.isdisjoint(spec.get("accessModes") or ())
         mount = Staging(name, staging, is_exclusive, tuple(spec.get("mountOptions") or ()))
         service = self._service(share)
-        if isinstance(service, RcloneService) and not service.secret:  # `windlass down` has no API server
-            service = await asyncio.to_thread(service.with_saved_secret, mount)
+        if class_secret():
+            return service, mount
+        # `windlass down` has no API server, and a new agent checks a volume before it has read the Secret.
+        if isinstance(service, RcloneService):
+            saved = await asyncio.to_thread(service.with_saved_secret, mount)
+            service = self._service(share, dict(saved.secret))
+        elif isinstance(service, KernelService):
+            service = await asyncio.to_thread(service.with_saved_address, mount)
         return service, mount
 
 

@@ -2,14 +2,15 @@
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_storage.remote.programs import detach, in_worker, require, run
 from windlass_storage.remote.service import Staging
-from windlass_storage.remote.share import DIRECTORY, Share
+from windlass_storage.remote.share import DIRECTORY, LOCATION, Share
 from windlass_storage.remote.worker.layout import DATA, ShareError
 
 DEFAULT_OPTIONS = ("hard", "nosuid", "nodev")
@@ -28,6 +29,11 @@ class KernelService:
     share: Share
     state_dir: Path
 
+    def with_saved_address(self, staging: Staging) -> "KernelService":
+        """Return the service at the address from which a volume is mounted."""
+        saved = read_or_empty(self._address_file(staging))
+        return replace(self, share=self.share.according_to({LOCATION: saved})) if saved else self
+
     def call(self, method: str, *arguments: Any) -> Any:
         """Call a method of `Layout` in the worker."""
         nfs = self._nfs_command()
@@ -41,17 +47,16 @@ class KernelService:
             in_worker("require_mounted", directory=self.share.address.path, state_dir=self._mount_point())
 
     def stage(self, staging: Staging) -> bool:
-        """Mount the share."""
+        """Mount the share. A mount that is stale, or is of an earlier address, is replaced."""
         was_mounted = bool(mounts.mounted_kind(staging.path))
         if was_mounted:
-            try:
-                self._is_full(staging)
-            except ShareError:
-                # A handle is also stale while its export is withdrawn. Keep it until a new mount would work.
-                self.call("data_of", staging.name)
-                detach(staging.path)
-            else:
+            if self._is_usable(staging):
+                self._save_address(staging)  # an earlier release has not
                 return False
+            # A handle is also stale while its export is withdrawn. Keep it until a new mount would work.
+            self.call("data_of", staging.name)
+            detach(staging.path)
+        self._save_address(staging)
         Path(staging.path).mkdir(mode=0o750, exist_ok=True)
         in_worker(
             "stage",
@@ -71,7 +76,10 @@ class KernelService:
         )
 
     def fault(self, staging: Staging) -> str:
-        """Report a full share, and a directory that is missing or stale."""
+        """Report a full share, a directory that is missing or stale, and a mount of an earlier address."""
+        mounted = self.with_saved_address(staging)
+        if mounted != self:
+            return f"the volume is still mounted with the earlier address or options of {mounted.share.url}"
         try:
             return "the share is full" if self._is_full(staging) else ""
         except ShareError as error:
@@ -96,6 +104,7 @@ class KernelService:
     def unstage(self, staging: Staging) -> None:
         """Unmount the share. The kernel has sent each file's writes when it was closed."""
         detach(staging.path)
+        self._address_file(staging).unlink(missing_ok=True)
 
     def abort(self, staging: Staging) -> None:
         """Unmount the share, and fail the requests to an export until this process exits."""
@@ -109,6 +118,25 @@ class KernelService:
     def fence(self, staging: Staging) -> None:
         """Unmount the share. A directory's file system has other users, so its requests are left alone."""
         detach(staging.path, force=self.share.address.scheme != DIRECTORY)
+
+    def _is_usable(self, staging: Staging) -> bool:
+        if self.with_saved_address(staging) != self:  # first, because the earlier server may hang
+            return False
+        try:
+            self._is_full(staging)
+        except ShareError:
+            return False
+        return True
+
+    def _address_file(self, staging: Staging) -> Path:
+        return self.state_dir / "addresses" / f"{staging.name}_{Path(staging.path).name}"
+
+    def _save_address(self, staging: Staging) -> None:
+        path = self._address_file(staging)
+        location = self.share.location()[LOCATION]
+        if read_or_empty(path) != location:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            write_atomically(path, location)
 
     def _is_full(self, staging: Staging) -> bool:
         """Query the server: unlike a file's attributes, the free space is never cached."""

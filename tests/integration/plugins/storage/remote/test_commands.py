@@ -55,7 +55,7 @@ def test_add_list_and_remove(windlass_cluster_factory, tmp_path):
         assert "writable from node1, node2" in storage("add", "nas", share, "--default")
         assert defaults() == ["nas"]
         assert "writable from node2\n" in storage("add", "nas", share, "--skip-node", "node1")
-        assert "cannot change" in storage("add", "nas", share, "--reclaim-policy", "Retain", code=1)
+        assert "volumes move" in storage("add", "nas", "nfs://nas.invalid/export", code=1)
         assert storage("list").splitlines()[1].split() == ["nas", str(share), "yes", "Delete", "0"]
 
         cluster.apply(CLAIM)

@@ -29,7 +29,7 @@ CANDIDATE = re.compile(
 )
 """Only files that match need to be parsed."""
 BOUNDED_ELSEWHERE = {
-    "windlass_storage/remote/rclone/daemon.py start": "the shell only starts rclone in the background",
+    "windlass_storage/remote/filesystem/remote_control.py _request": "a transfer may take hours; rclone ends idle ones",
     "windlass_storage/remote/worker/posix.py _copy": "a copy may take hours; `Calls` abandons it if the server hangs",
     "windlass_hostagent/dns_server/upstream.py _over_tcp": "its caller has a deadline",
     "windlass_hostagent/pods/probes/dial.py _open": "each probe and hook has a deadline",

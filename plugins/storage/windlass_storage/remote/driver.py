@@ -47,8 +47,14 @@ class _Target:
     staging: str
     pod: str
     is_outdated: bool = False
+
+
+@dataclass(slots=True)
+class _Measurement:
+    """A volume's last usage, which its pods share."""
+
     usage: VolumeUsage = field(default_factory=VolumeUsage)
-    measure_at: float = 0.0
+    due: float = 0.0
 
 
 class RemoteDriver:
@@ -66,6 +72,7 @@ class RemoteDriver:
         self._replaced: set[str] = set()
         self._targets: dict[str, _Target] = {}
         self._healthy_until: dict[Service, float] = {}
+        self._measurements: dict[str, _Measurement] = {}
         self._measuring: dict[str, asyncio.Lock] = {}
         self._may_have_unsent = True
 
@@ -139,6 +146,7 @@ class RemoteDriver:
             return  # an invalid volume was never mounted
         self._staged.pop(staging, None)
         self._replaced.discard(staging)
+        self._measurements.pop(staging, None)
         try:
             await self._calls.on_mount(service, "unstage", mount)
         except VolumeDriverError as error:
@@ -193,14 +201,26 @@ class RemoteDriver:
         target = self._targets.get(path)
         if target is None or target.staging not in self._staged:
             return VolumeUsage()
-        if time.monotonic() >= target.measure_at:
-            share, _ = self._staged[target.staging]
-            async with self._measuring.setdefault(share.url, asyncio.Lock()):
-                target.usage = await in_own_thread(_measure, path)
-            if share.address.uses_rclone:  # it makes these up, and would trigger alerts
-                target.usage = replace(target.usage, capacity_inodes=-1, available_inodes=-1)
-            target.measure_at = time.monotonic() + USAGE_SECONDS + target.usage.used_inodes * USAGE_SECONDS_PER_FILE
-        return target.usage
+        share, name = self._staged[target.staging]
+        measurement = self._measurements.setdefault(target.staging, _Measurement())
+        if time.monotonic() < measurement.due:
+            return measurement.usage
+        async with self._measuring.setdefault(share.url, asyncio.Lock()):
+            if time.monotonic() >= measurement.due:  # another pod's call may have measured it meanwhile
+                usage = await in_own_thread(self._measure, share, Staging(name, target.staging), path)
+                measurement.usage = usage
+                measurement.due = time.monotonic() + USAGE_SECONDS + usage.used_inodes * USAGE_SECONDS_PER_FILE
+        return measurement.usage
+
+    def _measure(self, share: Share, mount: Staging, path: str) -> VolumeUsage:
+        try:
+            service = self._service(share, {})
+            if not isinstance(service, RcloneService):
+                return VolumeUsage(**in_worker("usage", path=path))
+            saved = service.with_saved_secret(mount)
+            return replace(saved, share=share.according_to(dict(saved.secret))).usage(mount)
+        except (ShareError, OSError):
+            return VolumeUsage()  # the volume's condition reports the cause
 
     async def node_get_volume_condition(self, persistent_volume: Obj, staging: str) -> str:
         """Return why the volume does not work, after an attempt to repair its mount."""
@@ -232,7 +252,8 @@ class RemoteDriver:
         if not self._may_have_unsent:
             return []
         message = (
-            "Files were not uploaded, because another node had taken over their volume. "
+            "Files were not uploaded, because another node had taken over their volume or changed them, "
+            "or because they were open during a power failure. "
             f"Copy what you need from {directory}, and delete that directory."
         )
         return [Degradation(DegradedCondition.STORAGE, "UnsentWrites", message)]
@@ -321,10 +342,3 @@ async def _secret_of_check(source: Obj, access: VolumeAccess) -> dict[str, str]:
     if secret is None:
         raise VolumeDriverError(f'secret "{name}" not found')
     return {key: base64.b64decode(value).decode() for key, value in (secret.get("data") or {}).items()}
-
-
-def _measure(path: str) -> VolumeUsage:
-    try:
-        return VolumeUsage(**in_worker("usage", path=path))
-    except (ShareError, OSError):
-        return VolumeUsage()  # the volume's condition reports the cause

@@ -1,22 +1,32 @@
-"""Mounts each volume with an rclone process of its own, so that its cache can be emptied or fenced alone."""
+"""Mounts each volume with a process of its own, so that its spool can be emptied or fenced alone."""
 
 import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts, trees
+from windlass.plugin.interfaces.unsent_writes import UnsentWrites
+from windlass.plugin.interfaces.volume import VolumeUsage
+from windlass_storage.remote.filesystem.spool import Record, Spool
 from windlass_storage.remote.programs import detach, in_worker, require
+from windlass_storage.remote.rclone.apparmor import apparmor_advice
 from windlass_storage.remote.rclone.daemon import Daemon, wait_until
-from windlass_storage.remote.rclone.files import RcloneFiles
+from windlass_storage.remote.rclone.files import RcloneFiles, explain, require_rclone
+from windlass_storage.remote.rclone.former_cache import FormerCache
 from windlass_storage.remote.service import Staging
 from windlass_storage.remote.share import Share
-from windlass_storage.remote.worker.layout import Layout, ShareError
+from windlass_storage.remote.worker.layout import DATA, Layout, ShareError
 
 UNSENT = "unsent"
 UPLOAD_SECONDS = 45.0
 """How long one attempt to unstage waits. The uploads continue afterwards."""
+OVERDUE_SECONDS = 120.0
+"""After this time, an open file's changes are reported. A small one's are written back sooner."""
 log = get_logger(__name__)
 
 
@@ -33,38 +43,75 @@ class RcloneService:
         """Return the service with the credentials of a volume's mount."""
         return replace(self, secret=frozenset(self._daemon(staging).secret().items()))
 
+    def unsent_writes(self, staging: Staging) -> UnsentWrites:
+        """Return the files that only this node has. Does not contact the server."""
+        is_running = self._daemon(staging).is_running()
+        waiting = []
+        still_open = []
+        error = ""
+        for record in self._records(staging):
+            if record.is_waiting or not is_running:
+                waiting.append(record.path)
+                error = record.error or error
+            elif time.monotonic() - record.changed_at >= OVERDUE_SECONDS:
+                still_open.append(record.path)
+        # After the records, because a file that is being set aside loses its record last.
+        spool = self._spool(staging)
+        set_aside = spool.paths_set_aside()
+        directory = spool.aside if set_aside else ""
+        return UnsentWrites(waiting, explain(error, dict(self.secret)), still_open, set_aside, directory)
+
     def describe_unsent(self, staging: Staging) -> str:
-        """Describe the writes that wait in a volume's cache, or return ''."""
-        daemon = self._daemon(staging)
-        count = daemon.unsent()
-        return f"{count} file(s) wait for upload in {daemon.cache}" if count else ""
+        """Describe the writes that wait in a volume's spool, or return ''."""
+        count = len(self._records(staging))
+        return f"{count} file(s) wait for upload in {self._daemon(staging).directory}" if count else ""
 
     def call(self, method: str, *arguments: Any) -> Any:
         """Call a method of `Layout`."""
-        self.state_dir.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=self.state_dir, prefix=".call-") as directory:
-            files = RcloneFiles(Path(directory), self.share.address, dict(self.secret))
+        with self._files() as files:
             return getattr(Layout(files, self.share.id, self.share.owner), method)(*arguments)
 
+    def usage(self, staging: Staging) -> VolumeUsage:
+        """Measure a volume from listings alone. Through its mount, S3 would get a request for each file."""
+        with self._files() as files:
+            used_bytes, count = files.measure(f"{self._path(staging)}/{DATA}")
+        space = in_worker("space", path=staging.path)
+        # Without a count of inodes: a nominal one would trigger alerts.
+        return VolumeUsage(used_bytes, space["capacity_bytes"], count, available_bytes=space["available_bytes"])
+
     def check_node(self) -> None:
-        """Check for rclone and FUSE."""
+        """Mount an empty volume as a pod's would be mounted."""
         require("rclone", "fusermount3")
+        require_rclone()
         if not Path("/dev/fuse").exists():
             raise ShareError("the node lacks /dev/fuse: run `modprobe fuse` there")
+        with self._temporary_directory() as directory:
+            daemon = Daemon(directory)
+            target = str(directory / "mount")
+            try:
+                self._start(daemon, target, directory / UNSENT)
+            finally:
+                daemon.stop()
+                detach(target)
 
     def stage(self, staging: Staging) -> bool:
-        """Start rclone. It reads its credentials only once, so new ones need a new process."""
+        """Start the mount's process, or give a running one new credentials."""
         daemon = self._daemon(staging)
         if self._is_current(staging):
             return False
-        path = self.call("data_of", staging.name)  # first, so that wrong credentials stop no working mount
-        was_started = daemon.directory.exists()
+        self.call("data_of", staging.name)  # first, so that wrong credentials stop no working mount
+        daemon_is_new = not daemon.directory.exists()
+        if self._is_mounted(staging) and not self._former_cache(staging).exists():
+            daemon.configure(self.share.address, dict(self.secret), self._path(staging))
+            return False
         self.abort(staging)
         self._fence_if_superseded(staging)
+        self._former_cache(staging).move_to(self._spool(staging), is_exclusive=staging.is_exclusive)
         if staging.is_exclusive:
             self.call("note_writer", staging.name, self.node_name)
-        daemon.start(self.share.address, dict(self.secret), path, staging.path)
-        return was_started and not in_worker("reconnect", source=daemon.source, staging=staging.path)
+        daemon.configure(self.share.address, dict(self.secret), self._path(staging))
+        self._start(daemon, staging.path, self._aside(staging))
+        return not daemon_is_new and not in_worker("reconnect", source=daemon.source, staging=staging.path)
 
     def publish(self, staging: Staging, target: str, group: int | None, only_on_mismatch: bool) -> None:  # noqa: ARG002, FBT001
         """Bind the mount. Every group can already write to it."""
@@ -73,67 +120,99 @@ class RcloneService:
     def fault(self, staging: Staging) -> str:
         """Report a process that must be replaced, and uploads that fail or are overdue."""
         if not self._is_current(staging):
-            return "rclone has exited, or has outdated credentials"
-        daemon = self._daemon(staging)
-        error = daemon.upload_error()
-        if error:
-            return f"writes wait in the node's cache: {error}"
-        overdue = daemon.overdue()
-        if not overdue:
+            return "the process of its mount has exited, or has outdated credentials"
+        unsent = self.unsent_writes(staging)
+        if unsent.error:
+            return f"writes wait in the node's cache: {unsent.error}"
+        if not unsent.still_open:
             return ""
         return (
-            f"{len(overdue)} file(s), such as {Path(overdue[0]).name!r}, have been in the node's cache for minutes "
-            "without an upload: they are open, keep changing, or are large"
+            f"{len(unsent.still_open)} file(s), such as {Path(unsent.still_open[0]).name!r}, have been in the node's "
+            "cache for minutes without an upload: they are large and keep changing, or another node has changed them"
         )
 
     def unstage(self, staging: Staging) -> None:
-        """Wait for the uploads, and remove the process with its cache and credentials."""
-        daemon = self._daemon(staging)
-        if daemon.unsent():
+        """Wait for the uploads, and remove the process with its spool and credentials."""
+        if self._records(staging):
             self._upload(staging)
         self.abort(staging)
-        if daemon.unsent():
+        if self._records(staging):
             raise ShareError("a file was written during the unmount")
-        trees.remove(str(daemon.directory))
+        trees.remove(str(self._daemon(staging).directory))
 
     def abort(self, staging: Staging) -> None:
-        """End rclone."""
+        """End the process."""
         self._daemon(staging).stop()
         detach(staging.path)
 
     def fence(self, staging: Staging) -> None:
-        """End rclone, and move its unsent files to where an administrator can recover them."""
+        """End the process, and move its unsent files to where an administrator can recover them."""
         self.abort(staging)
-        daemon = self._daemon(staging)
-        if daemon.unsent():
-            (self.state_dir / UNSENT).mkdir(mode=0o700, exist_ok=True)
-            kept = tempfile.mkdtemp(dir=self.state_dir / UNSENT, prefix=f"{staging.name}-")
-            daemon.cache.rename(kept)
-            log.warning("unsent_writes_set_aside", volume=staging.name, directory=kept)
+        spool = self._spool(staging)
+        self._former_cache(staging).move_to(spool, is_exclusive=staging.is_exclusive)
+        records = spool.records()
+        for content, record in records.items():
+            spool.set_aside(content, record)
+        if records:
+            log.warning("unsent_writes_set_aside", volume=staging.name, directory=spool.aside)
+
+    def _start(self, daemon: Daemon, target: str, aside: Path) -> None:
+        try:
+            daemon.start(target, self.node_name, aside)
+        except ShareError as error:
+            raise ShareError(f"{error}{apparmor_advice(str(error), self.state_dir)}") from None
 
     def _upload(self, staging: Staging) -> None:
-        daemon = self._daemon(staging)
-        if not daemon.is_running():
+        if not self._daemon(staging).is_running():
             self._fence_if_superseded(staging)
-        if daemon.unsent():
+        if self._records(staging):
             self.stage(staging)  # after a reboot, or with a new password
-        if not wait_until(lambda: not daemon.unsent(), UPLOAD_SECONDS):
-            raise ShareError(daemon.upload_error() or "the upload continues")
+        if not wait_until(lambda: not self._records(staging), UPLOAD_SECONDS):
+            raise ShareError(self.unsent_writes(staging).error or "the upload continues")
 
     def _fence_if_superseded(self, staging: Staging) -> None:
-        """Keep an old cache from overwriting another node's data.
+        """Keep an old spool from adding to another node's data.
 
         This also works without the API server, as in `windlass down`.
         """
-        if not staging.is_exclusive or not self._daemon(staging).unsent():
+        if not staging.is_exclusive or not self._records(staging):
             return
         if self.call("last_writer", staging.name) not in ("", self.node_name):
             self.fence(staging)
 
+    def _records(self, staging: Staging) -> list[Record]:
+        records = [*self._former_cache(staging).records(), *self._spool(staging).records().values()]
+        return sorted(records, key=lambda record: record.path)
+
+    def _is_mounted(self, staging: Staging) -> bool:
+        return self._daemon(staging).is_running() and bool(mounts.mounted_kind(staging.path))
+
     def _is_current(self, staging: Staging) -> bool:
-        daemon = self._daemon(staging)
-        return daemon.is_running() and daemon.secret() == dict(self.secret) and bool(mounts.mounted_kind(staging.path))
+        return self._is_mounted(staging) and self._daemon(staging).secret() == dict(self.secret)
+
+    @contextmanager
+    def _temporary_directory(self) -> Iterator[Path]:
+        self.state_dir.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=self.state_dir, prefix=".call-") as directory:
+            yield Path(directory)
+
+    @contextmanager
+    def _files(self) -> Iterator[RcloneFiles]:
+        with self._temporary_directory() as directory:
+            yield RcloneFiles(directory, self.share.address, dict(self.secret))
+
+    def _path(self, staging: Staging) -> str:
+        return f"{self.share.owner}/{staging.name}"
 
     def _daemon(self, staging: Staging) -> Daemon:
         # Two PersistentVolumes may name one directory. The data directory may move, so its path is not part of this.
         return Daemon(self.state_dir / "rclone" / f"{staging.name}_{Path(staging.path).name}")
+
+    def _aside(self, staging: Staging) -> Path:
+        return self.state_dir / UNSENT / staging.name
+
+    def _spool(self, staging: Staging) -> Spool:
+        return self._daemon(staging).spool(self._aside(staging))
+
+    def _former_cache(self, staging: Staging) -> FormerCache:
+        return FormerCache(self._daemon(staging), f"{self._path(staging)}/{DATA}")

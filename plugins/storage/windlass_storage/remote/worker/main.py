@@ -97,10 +97,13 @@ def usage(path: str) -> dict[str, int]:
     _enter(path)
     with opened("") as handle:
         used, inodes = owners.measure(handle)
-    share = os.statvfs(".")
+    return {"used_bytes": used, "used_inodes": inodes, **space(".")}
+
+
+def space(path: str) -> dict[str, int]:
+    """Return the fields of a `VolumeUsage` that describe the share."""
+    share = os.statvfs(path)
     return {
-        "used_bytes": used,
-        "used_inodes": inodes,
         "capacity_bytes": share.f_blocks * share.f_frsize,
         "available_bytes": share.f_bavail * share.f_frsize,
         "capacity_inodes": share.f_files or -1,
@@ -125,6 +128,7 @@ OPERATIONS: tuple[Callable[..., Any], ...] = (
     stage,
     publish,
     usage,
+    space,
     require_mounted,
     reconnect,
     keep_aborting,

@@ -1,4 +1,4 @@
-"""Replaces the mounts of an rclone process that has exited, in the node and in its running containers."""
+"""Replaces the mounts of a FUSE process that has exited, in the node and in its running containers."""
 
 import os
 import re

@@ -1,0 +1,200 @@
+"""The files of one volume on its server, by their paths in the volume. The methods block, and raise OSError."""
+
+import errno
+import os
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import UTC, datetime
+from http.client import HTTPResponse
+from typing import Any, NamedTuple
+
+from windlass_storage.remote.filesystem.remote_control import REMOTE, RemoteControl
+from windlass_storage.remote.worker.layout import DATA
+
+UPLOADS = "uploads"
+"""The directory beside the volume's data in which a file's next version is until it is complete."""
+UNLIMITED_BYTES = 1 << 50
+_TIME = re.compile(r"(?P<seconds>[^.Z+]+:\d\d:\d\d)(?:\.(?P<fraction>\d+))?(?P<zone>.+)")
+_REPLACES = '{"NoCheckDest": true}'
+"""Otherwise rclone skips a file of the same size and time, and deletes the target of a move first."""
+
+
+class Version(NamedTuple):
+    """What distinguishes two contents of a file. Plain WebDAV has times in whole seconds."""
+
+    size: int
+    mtime_ns: int
+
+
+class Entry(NamedTuple):
+    """A name in a listing. `mtime_ns` is None on S3, where it would cost a request."""
+
+    is_directory: bool
+    size: int
+    mtime_ns: int | None
+
+
+class Server:
+    """`owner` is unique for the mount, and names its directory in `UPLOADS`."""
+
+    def __init__(self, control: RemoteControl, owner: str) -> None:
+        self._control = control
+        self._uploads = f"{UPLOADS}/{owner}"
+
+    @property
+    def is_bucket(self) -> bool:
+        """Whether it is S3, where an upload is atomic, and a directory exists only while it has files."""
+        return self._control.settings.scheme == "s3"
+
+    def capacity(self) -> tuple[int, int]:
+        """Return the total and the free bytes, which are nominal if the service reports none."""
+        try:
+            reported = self._call("operations/about")
+        except OSError:
+            reported = {}
+        used = reported.get("used", 0)
+        total = reported.get("total", reported.get("free", UNLIMITED_BYTES) + used)
+        return total, reported.get("free", max(total - used, 0))
+
+    def list(self, path: str) -> dict[str, Entry]:
+        """List a directory. Raises FileNotFoundError if the server lacks it, except on S3."""
+        is_bucket = self.is_bucket
+        options = f'{{"noMimeType": true, "noModTime": {"true" if is_bucket else "false"}}}'
+        items = self._call("operations/list", remote=_remote(path), opt=options)["list"]
+        entries = {
+            item["Name"]: Entry(item["IsDir"], item["Size"], None if is_bucket else _nanoseconds(item["ModTime"]))
+            for item in items
+        }
+        if any("\ufffd" in name for name in entries):
+            return self._with_exact_names(path, entries)
+        return entries
+
+    def _with_exact_names(self, path: str, entries: dict[str, Entry]) -> dict[str, Entry]:
+        """Restore the bytes that are not UTF-8, which JSON has replaced."""
+        exact = {name: entry for name, entry in entries.items() if "\ufffd" not in name}
+        listing = self._control.command("lsf", "--format=pi", "--separator=//", REMOTE + _remote(path))
+        for line in os.fsdecode(listing).split("//\n")[:-1]:
+            name = line.removesuffix("/")
+            exact.setdefault(name, Entry(line.endswith("/"), 0, None))
+        return exact
+
+    def version(self, path: str) -> Version | None:
+        """Return a file's version, or None if there is no such file."""
+        options = '{"noMimeType": true, "filesOnly": true}'
+        item = self._call("operations/stat", remote=_remote(path), opt=options)["item"]
+        return None if item is None else Version(item["Size"], _nanoseconds(item["ModTime"]))
+
+    def stream(self, path: str, offset: int) -> HTTPResponse:
+        """Start to read a file whose path has no line break."""
+        return self._control.download(_remote(path), offset)
+
+    def download(self, path: str, local: str) -> None:
+        """Copy a file to the node."""
+        directory, name = os.path.split(local)
+        self._transfer("copyfile", REMOTE, _remote(path), directory, name)
+
+    def upload_new(self, local: str, path: str) -> None:
+        """Upload a file that the server lacks."""
+        self._require_no_directory(path)
+        self._upload(local, _remote(path))
+
+    def replace(self, local: str, path: str, on_deleted: Callable[[], None]) -> None:
+        """Upload the next version of a file. `on_deleted` is called if the former one had to be deleted first."""
+        if self.is_bucket:
+            self._upload(local, _remote(path))
+            return
+        # rclone would write in place, and delete the file if that failed.
+        temporary = f"{self._uploads}/{os.path.basename(local)}"
+        self._upload(local, temporary)
+        self._move(temporary, path, on_deleted)
+
+    def remove_leftovers(self) -> None:
+        """Delete what an earlier process of this mount has uploaded in part."""
+        if not self.is_bucket:
+            with suppress(FileNotFoundError):
+                self._call("operations/delete", fs=REMOTE + self._uploads)
+
+    def move_file(self, path: str, new_path: str) -> None:
+        """Rename a file, and replace any file at the new path."""
+        if self._is_webdav and self.version(new_path) is None:
+            self._require_no_directory(new_path)
+        self._move(_remote(path), new_path, lambda: None)
+
+    def move_directory(self, path: str, new_path: str) -> None:
+        """Rename a directory to a path that does not exist. S3 moves its files one by one."""
+        source, target = REMOTE + _remote(path), REMOTE + _remote(new_path)
+        # In a group of its own, because rclone keeps the source directories if its group ever had an error.
+        options = {"createEmptySrcDirs": "true", "deleteEmptySrcDirs": "true", "_config": '{"IgnoreTimes": true}'}
+        self._control.call("sync/move", srcFs=source, dstFs=target, **options)
+
+    def remove_file(self, path: str) -> None:
+        """Delete a file, if it exists."""
+        with suppress(FileNotFoundError):
+            self._call("operations/deletefile", remote=_remote(path))
+
+    def make_directory(self, path: str) -> None:
+        """Create a directory."""
+        if not self.is_bucket:
+            self._call("operations/mkdir", remote=_remote(path))
+
+    def remove_directory(self, path: str) -> None:
+        """Delete an empty directory."""
+        if not self.is_bucket:
+            with suppress(FileNotFoundError):
+                self._call("operations/rmdir", remote=_remote(path))
+
+    def set_mtime(self, path: str, mtime_ns: int) -> None:
+        """Change a file's time, unless the service is WebDAV, which accepts one only with an upload."""
+        if self._is_webdav:
+            return
+        seconds, nanoseconds = divmod(mtime_ns, 10**9)
+        timestamp = f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%S}.{nanoseconds:09}"
+        self._control.command("touch", "--no-create", f"--timestamp={timestamp}", REMOTE + _remote(path))
+
+    @property
+    def _is_webdav(self) -> bool:
+        return self._control.settings.scheme.startswith("webdav")
+
+    def _require_no_directory(self, path: str) -> None:
+        """Another node may have created one. WebDAV would replace it, with all its files."""
+        if self._is_webdav:
+            with suppress(FileNotFoundError):
+                self.list(path)
+                raise IsADirectoryError(errno.EISDIR, "the server has a directory of that name")
+
+    def _upload(self, local: str, remote: str) -> None:
+        directory, name = os.path.split(local)
+        self._transfer("copyfile", directory, name, REMOTE, remote)
+
+    def _move(self, remote: str, path: str, on_deleted: Callable[[], None]) -> None:
+        try:
+            self._transfer("movefile", REMOTE, remote, REMOTE, _remote(path))
+        except OSError as error:
+            # Before version 1.65, rclone uses SFTP's own rename, which replaces no file.
+            is_rejected = self._control.settings.scheme == "sftp" and "SSH_FX_FAILURE" in str(error)
+            if not is_rejected or self.version(path) is None:
+                raise
+            self.remove_file(path)
+            on_deleted()
+            self._transfer("movefile", REMOTE, remote, REMOTE, _remote(path))
+
+    def _transfer(self, method: str, source: str, name: str, target: str, new_name: str) -> None:
+        names = {"srcFs": source, "srcRemote": name, "dstFs": target, "dstRemote": new_name}
+        self._control.call(f"operations/{method}", **names, _config=_REPLACES, _group="files")
+
+    def _call(self, method: str, fs: str = REMOTE, **parameters: str) -> Any:
+        return self._control.call(method, fs=fs, _group="files", **parameters)
+
+
+def _remote(path: str) -> str:
+    return f"{DATA}/{path}" if path else DATA
+
+
+def _nanoseconds(timestamp: str) -> int:
+    """Parse rclone's RFC 3339 time, which `datetime` would round to microseconds."""
+    parts = _TIME.fullmatch(timestamp)
+    if parts is None:  # the server reports none
+        return 0
+    seconds = int(datetime.fromisoformat(parts["seconds"] + parts["zone"]).timestamp())
+    return seconds * 10**9 + int((parts["fraction"] or "").ljust(9, "0"))

@@ -470,7 +470,9 @@ class VolumeManager:
         if is_remote(use.persistent_volume):
             await asyncio.to_thread(ClaimNames(self._node.data_dir).note, use.persistent_volume)
         staged = await self.uses.begin(uid, name, use, fetch)
-        await self.uploads.begin(pod, use)
+        await self.unsent.follow(use)
+        if volume.published is None and not has_started(pod):
+            await self.uploads.before_start(pod, use)
         return staged
 
     async def _find(self, pod: Obj, volume: Obj, claim_name: str, fetch: Fetch) -> Use:

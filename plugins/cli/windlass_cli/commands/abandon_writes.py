@@ -17,7 +17,8 @@ from windlass_cli.toolkit.completion import complete_nodes
 from windlass_kinds.objects.volumes import ABANDONED, WAITING, unsent_condition, unsent_patch, unsent_writes
 
 POLL_SECONDS = 0.5
-RESPONSE_SECONDS = 60.0
+RESPONSE_SECONDS = 180.0
+"""The node may first have to time out in an attempt to reach the server."""
 FORCE = "`--force` only removes the report"
 
 

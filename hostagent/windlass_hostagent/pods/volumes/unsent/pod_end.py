@@ -14,7 +14,6 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_hostagent.pod_fields import declared_containers
-from windlass_hostagent.pods.volumes.health import has_started
 from windlass_hostagent.pods.volumes.unsent.condition import listed
 from windlass_hostagent.pods.volumes.unsent.tracker import TrackedVolume, UnsentTracker
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
@@ -56,11 +55,8 @@ class PodUploads:
         self._uses = uses
         self._tracker = tracker
 
-    async def begin(self, pod: Obj, use: Use) -> None:
-        """Note that a volume was staged for a pod. Safe to repeat. Raises OSError."""
-        await self._tracker.follow(use)
-        if has_started(pod):
-            return
+    async def before_start(self, pod: Obj, use: Use) -> None:
+        """Record the files that were set aside before a pod could write to a volume. Raises OSError."""
         volume = await self._tracker.check(use.name)
         if volume is not None and volume.unsent.set_aside:
             older = json.dumps(list(volume.unsent.set_aside))

@@ -26,6 +26,11 @@ class ShareError(Exception):
         self.reason = reason
 
 
+def _lost(path: str) -> ShareError:
+    """Return the error for a volume that the share lacks. `restore-cluster` finds its words in a pod's Events."""
+    return ShareError(f"the volume's directory {path} is missing or incomplete", "NotFound")
+
+
 class Files(Protocol):
     """The files of a share, by their relative paths."""
 
@@ -63,10 +68,14 @@ class Files(Protocol):
 
 
 class Layout:
-    """The volumes of one StorageClass. Any node can repeat an operation that was interrupted."""
+    """The volumes of one StorageClass. Any node can repeat an operation that was interrupted.
 
-    def __init__(self, files: Files, share_id: str, owner: str) -> None:
+    Only on a service that `keeps_empty_directories` is a volume without its `data` known to be lost.
+    """
+
+    def __init__(self, files: Files, share_id: str, owner: str, *, keeps_empty_directories: bool = False) -> None:
         self._files = files
+        self._keeps_empty_directories = keeps_empty_directories
         self._marker = f".windlass-{share_id}"
         self._owner = owner
 
@@ -102,6 +111,8 @@ class Layout:
         """Return the path of an existing volume's data."""
         self.verify()
         self._existing(name)
+        if self._keeps_empty_directories and DATA not in self._files.names(self._path(name)):
+            raise _lost(self._path(name, DATA))
         return self._path(name, DATA)
 
     def create(self, name: str, size: int, source: str = "") -> int:
@@ -169,7 +180,7 @@ class Layout:
     def _existing(self, name: str) -> dict[str, Any]:
         record = self._record(name)
         if record is None or record["copying"]:
-            raise ShareError(f"the volume's directory {self._path(name)} is missing or incomplete", "NotFound")
+            raise _lost(self._path(name))
         return record
 
     def _save(self, record: dict[str, Any]) -> None:

@@ -61,7 +61,8 @@ def on_share(root: str, nfs: list[str], identity: list[str], method: str, argume
         os.fchdir(handle)
     else:
         _enter(root)
-    return getattr(Layout(PosixFiles(), *identity), method)(*arguments)
+    layout = Layout(PosixFiles(), *identity, keeps_empty_directories=True)
+    return getattr(layout, method)(*arguments)
 
 
 def stage(directory: str, nfs: list[str], identity: list[str], name: str, staging: str) -> None:

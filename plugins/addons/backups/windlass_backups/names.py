@@ -66,6 +66,8 @@ FINISHED = frozenset({Phase.SUCCEEDED, Phase.FAILED})
 
 UNSENT_WRITES = "UnsentWrites"
 """The reason of a task or a move that has failed because a node has files that the claim's server lacks."""
+METADATA_LOST = "MetadataLost"
+"""The reason of a restore that has succeeded in a class with only plain files. Its message names what is lost."""
 
 MAX_MESSAGE_CHARACTERS = 2000
 HEARTBEAT_SECONDS = 30

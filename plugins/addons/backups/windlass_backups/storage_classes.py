@@ -5,6 +5,8 @@ from collections.abc import Collection
 from windlass import ObjView
 from windlass_kinds.objects.local_storage import LOCAL_PROVISIONERS
 
+RCLONE_SCHEMES = ("s3:", "sftp:", "webdav:", "webdavs:")
+
 
 def is_local_class(storage_class: ObjView) -> bool:
     """Return whether a class is known to keep each volume on one node."""
@@ -17,7 +19,17 @@ def access_modes_in(storage_class: ObjView, modes: Collection[str]) -> list[str]
     return ["ReadWriteOnce"] if is_for_several_nodes and is_local_class(storage_class) else list(modes)
 
 
-def loses_file_modes(storage_class: ObjView) -> bool:
-    """Return whether rclone mounts a class's volumes, which then have no owners or modes."""
-    url = str((storage_class.get("parameters") or {}).get("url", ""))
-    return storage_class.get("provisioner") == "windlass.dev/remote" and not url.startswith(("/", "nfs:"))
+def is_rclone_volume(volume: ObjView) -> bool:
+    """Return whether a PersistentVolume is on S3, SFTP or WebDAV."""
+    return _url_of(volume).startswith(RCLONE_SCHEMES)
+
+
+def keeps_empty_directories(volume: ObjView) -> bool:
+    """Return False for a PersistentVolume on S3."""
+    return not _url_of(volume).startswith("s3:")
+
+
+def _url_of(volume: ObjView) -> str:
+    source = volume["spec"].get("csi") or {}
+    is_remote = source.get("driver") == "remote.windlass.dev"
+    return str((source.get("volumeAttributes") or {}).get("url", "")) if is_remote else ""

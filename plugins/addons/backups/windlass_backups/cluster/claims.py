@@ -24,6 +24,7 @@ from windlass_backups.names import (
     phase_of,
 )
 from windlass_backups.storage_classes import is_local_class
+from windlass_backups.wording import describe_unsent
 from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
@@ -36,6 +37,7 @@ from windlass_kinds.objects.volumes import (
     node_terms,
     requested,
     storage_class_of,
+    unsent_writes,
 )
 
 LOST = f"{GROUP}/lost-with"
@@ -47,6 +49,8 @@ SHARED = "(in use by the original)"
 """The value of `LOST` for a volume that a drill must not touch."""
 RESTORED = f"{GROUP}/restored-from"
 """Annotation of a claim that the restore of the cluster fills: the backup's point in time."""
+LOST_WRITES = f"{GROUP}/lost-writes"
+"""Annotation of a claim that keeps its remote volume: the unsent files that a lost node had for it."""
 BINDING_ANNOTATIONS = (BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE)
 Key = tuple[str, str]
 """The namespace and the name of a claim."""
@@ -80,6 +84,7 @@ def replace_volumes(
             objects.remove(PERSISTENTVOLUMECLAIMS, claim)
         elif volume is not None and not is_on_node(volume, nodes) and _is_kept(objects, claim, backup, drill_classes):
             warnings.append(f"claim {'/'.join(key)} keeps its volume, which was not on a node")
+            warnings += _keep_volume(objects, claim, backup)
             continue
         elif backup is not None and (claim["spec"].get("volumeName") or _is_newer(backup, objects)):
             warnings += _warn_of_newer_data(objects, claim, backup)
@@ -118,6 +123,23 @@ def _set_aside(objects: StoredObjects, volume: Obj) -> str:
     volume["status"] = {"phase": "Released"}
     claim = "{namespace}/{name}".format_map(claim_ref(volume))
     return f"volume {name} of claim {claim} is not used, and its data stays. Check that before you discard it"
+
+
+def _keep_volume(objects: StoredObjects, claim: Obj, backup: Obj | None) -> list[str]:
+    """Prepare the check of a claim's remote volume, and return warnings."""
+    if backup is not None:  # the check needs it before the manager has listed the repository
+        objects.put(BACKUPS, {**backup, "metadata": {**objects.new_identity(), **backup["metadata"]}})
+    claim["metadata"].get("annotations", {}).pop(LOST_WRITES, None)
+    unsent = describe_unsent(claim["metadata"]["name"], unsent_writes(claim))
+    if not unsent:
+        return []
+    claim["metadata"].setdefault("annotations", {})[LOST_WRITES] = unsent
+    # Only a node withdraws its report, and those nodes are lost. It would fail every later backup.
+    conditions = claim["status"]["conditions"]
+    claim["status"]["conditions"] = [
+        condition for condition in conditions if not unsent_writes({"status": {"conditions": [condition]}})
+    ]
+    return [f"in namespace {claim['metadata']['namespace']}, {unsent}"]
 
 
 def _is_kept(objects: StoredObjects, claim: ObjView, backup: ObjView | None, drill_classes: Collection[str]) -> bool:

@@ -16,7 +16,6 @@ from windlass.apis.resources import (
     PERSISTENTVOLUMES,
     PODS,
     STATEFULSETS,
-    STORAGECLASSES,
 )
 from windlass.client import Client
 from windlass.plugin.node_workers import is_holder_pod
@@ -27,7 +26,6 @@ from windlass_backups.lookups import by_name, items
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, claim_names, phase_of, volumes_of
 from windlass_backups.names import MOVES
-from windlass_backups.storage_classes import loses_file_modes
 from windlass_kinds.objects.volumes import is_remote, storage_class_of
 
 POD_START_SECONDS = 60.0
@@ -108,6 +106,8 @@ async def _failure_of(client: Client, request: Obj, timeout_seconds: float | Non
             place = await _place_of(client, move, entry)
             click.echo(f"persistentvolumeclaim/{entry['claimName']} has a new volume {place}")
             click.echo(f"  its old copy is kept until you run `windlass volumes discard {entry['oldVolume']}`")
+            for warning in entry.get("warnings", ()):
+                click.echo(f"warning: {warning}", err=True)
             await wait_for_docker(client, move["metadata"]["namespace"], entry["claimName"])
         await _report_class(client, request)
         await _wait_for_pods(client, move)
@@ -151,9 +151,6 @@ async def _report_class(client: Client, request: Obj) -> None:
         raise WindlassError(NO_CLASS_CHANGE)
     modes = ", ".join(claim["spec"]["accessModes"])
     click.echo(f"  it has the class {wanted} and the access mode {modes}; if its manifest names others, update that")
-    with suppress(ForbiddenError):
-        if loses_file_modes(await client.get(STORAGECLASSES, wanted)):
-            click.echo(f"warning: {wanted} stores no owners or modes of files; only the old copy has them", err=True)
 
 
 async def _wait_for_pods(client: Client, move: Obj) -> None:

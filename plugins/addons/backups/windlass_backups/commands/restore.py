@@ -17,7 +17,17 @@ from windlass_backups.commands.moving import move_request, run_moves
 from windlass_backups.docker_volumes import moving_in
 from windlass_backups.last_good import last_good
 from windlass_backups.lookups import find, items
-from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, is_incomplete, is_stored, phase_of
+from windlass_backups.names import (
+    BACKUPS,
+    GROUP,
+    METADATA_LOST,
+    RESTORE_NOW,
+    RESTORES,
+    Phase,
+    is_incomplete,
+    is_stored,
+    phase_of,
+)
 from windlass_backups.state import backups_of
 from windlass_backups.storage_classes import access_modes_in
 from windlass_backups.wording import describe_backup, describe_task
@@ -149,17 +159,19 @@ async def _wait_until_restored(client: Client, claim: Obj, timeout_seconds: floa
     namespace = claim["metadata"]["namespace"]
 
     async def is_restored(current: Obj) -> bool:
-        if is_bound(current):
-            return True
         for task in await items(client, RESTORES, namespace, field_selector=f"spec.claimName={name}"):
             if not is_owned(task, claim):
                 continue  # of an earlier claim with this name
+            if is_bound(current):
+                if (task.get("status") or {}).get("reason") == METADATA_LOST:
+                    click.echo(f"warning: {task['status']['message']}", err=True)
+                break
             if phase_of(task) == Phase.FAILED:
                 cause = task["status"].get("message")
                 raise WindlassError(
                     f"the restore failed, and claim {name} stays Pending; delete it to stop further attempts: {cause}"
                 )
             follower.show(describe_task(task))
-        return False
+        return is_bound(current)
 
     await follower.until(is_restored)

@@ -133,6 +133,7 @@ async def _complete(
 ) -> bool:
     """Restore the images of the running cluster, report what has come back, and return whether that is everything."""
     # Imported here, so that the other commands start faster.
+    from windlass_backups.commands.kept_claims import check_kept_claims  # noqa: PLC0415
     from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415
     from windlass_backups.commands.restored_workloads import follow_workloads, restore_images  # noqa: PLC0415
 
@@ -140,6 +141,7 @@ async def _complete(
     try:
         has_images = await restore_images(client, repository, data_dir.root)
         waiting, lost = await follow_claims(client, idle_seconds)
+        has_volumes = is_drill or await check_kept_claims(client, idle_seconds)
         all_run = await follow_workloads(client, 0 if waiting else idle_seconds)
         if takes_over:
             await take_over_repositories(client, STEP_SECONDS)
@@ -154,7 +156,7 @@ async def _complete(
             f"the cluster runs, and goes on restoring these claims when it can: {', '.join(waiting)}. "
             "Their pods may need more nodes; see `windlass why`"
         )
-    is_complete = has_images and all_run and not lost
+    is_complete = has_images and has_volumes and all_run and not lost
     if is_drill and not is_complete:
         raise BackupError("the drill has failed: not everything came back")
     return is_complete

@@ -25,6 +25,7 @@ from windlass_backups.controllers.tasks import (
 )
 from windlass_backups.names import (
     FINISHED,
+    METADATA_LOST,
     ON_NODE,
     RESTORE_NOW,
     RESTORES,
@@ -51,7 +52,7 @@ from windlass_kinds.objects.volumes import (
 
 IDLE_RECHECK_SECONDS = 30.0
 RETRY_AFTER = timedelta(minutes=1)
-FINAL_REASONS = ("BackupFailed", "BlockVolume", "ClaimTooSmall", "VolumeFull")
+FINAL_REASONS = ("BackupFailed", "BlockVolume", "ClaimTooSmall", "UnsupportedFiles", "VolumeFull")
 """Another attempt would fail in the same way."""
 PLACEMENT_REASONS = ("NodeFull", "NodeLost", "NodeUnsupported", "ProvisioningFailed")
 """Another attempt needs another node."""
@@ -164,6 +165,8 @@ class Restores(TaskLoop):
             reserved["spec"]["persistentVolumeReclaimPolicy"] = storage_class.get("reclaimPolicy", "Retain")
         await cluster.client.update(PERSISTENTVOLUMES, reserved)
         cluster.recorder.event(claim, "Normal", "Restored", f"restored VolumeBackup {restore['spec']['backupName']}")
+        if restore["status"].get("reason") == METADATA_LOST:
+            self.warn(claim, METADATA_LOST, restore)
 
     # -- the task
 

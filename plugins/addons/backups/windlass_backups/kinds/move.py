@@ -44,7 +44,7 @@ class MovedVolume(ObjectSchema):
     claim_uid = Str("UID of the claim before the move.", data_key="claimUID", required=True)
     old_volume = Str("The PersistentVolume that it had, which is kept.", required=True)
     backup_name = Str("The VolumeBackup that is restored.", required=True)
-    warnings = ListOf("Why that may not be the backup that you want.", Str(""))
+    warnings = ListOf("Why that may not be the backup that you want, and what the new volume lacks of it.", Str(""))
     new_volume = Str("The PersistentVolume that it gets.")
     new_claim = Str("The claim that replaces it, as JSON.")
 

@@ -344,7 +344,11 @@ def _run_tasks(view: View, wanted: Sequence[Obj]) -> Plan | None:
 
 def _with_new_claim(view: View, entry: Obj) -> Obj:
     claim = objects.new_claim(wanted_claim(view, entry["claimName"]), entry["newVolume"], view.move["status"]["node"])
-    return entry | {"newClaim": json.dumps(claim)}
+    entry = entry | {"newClaim": json.dumps(claim)}
+    restored = view.restores[objects.name_for(view.move, entry["claimName"], "new")]["status"]
+    if restored.get("reason") == names.METADATA_LOST:
+        entry["warnings"] = [*entry.get("warnings", ()), restored["message"]]
+    return entry
 
 
 def _clean_up(view: View) -> Plan:

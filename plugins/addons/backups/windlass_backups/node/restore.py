@@ -1,8 +1,11 @@
 """Fills an empty volume from a backup."""
 
+import asyncio
 import os
 import subprocess
 import tempfile
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from windlass import Obj
@@ -10,7 +13,8 @@ from windlass.aio import first
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
-from windlass_backups.node import footprint
+from windlass_backups.names import MAX_MESSAGE_CHARACTERS, METADATA_LOST
+from windlass_backups.node import footprint, plain_restore
 from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.errors import ResticError
@@ -23,10 +27,10 @@ CERTAIN_SHARE = 0.9
 """A footprint is an estimate. It must not reject the backup of a full volume where an attempt evicts no pod."""
 
 
-async def restore(task: Task, repository: Repository) -> Obj:
+async def restore(task: Task, repository: Repository, mirrors: Path) -> Obj:
     """Restore, verify and sync the files, or only check that they fit.
 
-    Return what is added to the status. Raises WindlassError.
+    `mirrors` is the directory for temporary copies. Return what is added to the status. Raises WindlassError.
     """
     snapshot = await _find_snapshot(task, repository)
     directory = task.directory()
@@ -34,23 +38,30 @@ async def restore(task: Task, repository: Repository) -> Obj:
         raise TaskError(
             "NotEmpty", f"claim {task.claim()} has files, and nothing is overwritten. Restore to a new claim"
         )
-    await in_own_thread(_check_owners, directory)
     disk = await Disk.of(task.node, directory)
     needed_bytes, needed_inodes = await _needs(repository, snapshot)
+    if disk.is_rclone:
+        await plain_restore.check_file_types(task, repository, snapshot)
+        await asyncio.to_thread(mirrors.mkdir, mode=0o700, parents=True, exist_ok=True)
+        scratch = await Disk.of(task.node, mirrors)
+        await _check_space(scratch, needed_bytes, needed_inodes)
+        fill = partial(_fill_plain, task, repository, snapshot, scratch)
+    else:
+        await in_own_thread(_check_owners, directory)
+        fill = partial(_fill, task, repository, snapshot, disk)
     if task.obj["spec"].get("checkOnly"):
         spare_bytes = await _check_space(disk, needed_bytes, needed_inodes)
         device = str((await in_own_thread(directory.stat)).st_dev)
         return {"space": {"device": device, "neededBytes": needed_bytes, "spareBytes": spare_bytes}}
     await _check_space(disk, needed_bytes if disk.is_shared else int(needed_bytes * CERTAIN_SHARE), needed_inodes)
     # A container could redirect what restic writes as root, with a symbolic link.
-    is_used = task.is_volume_used()
-    if not is_used:
-        finished = await first(task.wait_until_used(), _fill(task, repository, snapshot, disk))
-        is_used = 0 in finished  # the index of the wait
-    if is_used:
-        raise TaskError("VolumeInUse", f"a pod uses claim {task.claim()}, which is not filled yet. Delete that pod")
-    task.note_progress(snapshot.size_bytes, snapshot.size_bytes)
-    return {}
+    if not task.is_volume_used():
+        filling = asyncio.ensure_future(fill())
+        finished = await first(task.wait_until_used(), filling)
+        if 0 not in finished:  # the index of the wait
+            task.note_progress(snapshot.size_bytes, snapshot.size_bytes)
+            return filling.result()
+    raise TaskError("VolumeInUse", f"a pod uses claim {task.claim()}, which is not filled yet. Delete that pod")
 
 
 async def _find_snapshot(task: Task, repository: Repository) -> Snapshot:
@@ -111,20 +122,30 @@ def _is_new_lost_and_found(path: Path) -> bool:
     return path.name == "lost+found" and not path.is_symlink() and path.is_dir() and not any(path.iterdir())
 
 
-async def _fill(task: Task, repository: Repository, snapshot: Snapshot, disk: Disk) -> None:
-    # rclone first writes to its cache, which is in the node's data directory, as the mount point is.
-    written = await Disk.of(task.node, disk.path.parent) if disk.is_rclone else disk
+async def _fill_plain(task: Task, repository: Repository, snapshot: Snapshot, scratch: Disk) -> Obj:
+    try:
+        losses = await plain_restore.fill(task, repository, snapshot, scratch)
+    except (TaskError, ResticError):
+        # A file that the server has not taken would be retried forever, and keep the volume on this node.
+        with suppress(OSError):  # the first error is the cause
+            await in_own_thread(_empty, task.directory())
+        raise
+    return {"reason": METADATA_LOST, "message": losses[:MAX_MESSAGE_CHARACTERS]}
+
+
+async def _fill(task: Task, repository: Repository, snapshot: Snapshot, disk: Disk) -> Obj:
     restoring = repository.restore(snapshot, disk.path, progress=task.note_progress)
     try:
-        await written.guard(restoring, "VolumeFull", "the restore")
+        await disk.guard(restoring, "VolumeFull", "the restore")
     except (TaskError, ResticError) as error:
         # The volume was empty. Deleting it would free the space too, but only after the agent has evicted pods.
         await in_own_thread(_empty, disk.path)
         if error.reason != "Full":
             raise
-        advice = FREE_SPACE_ADVICE if written.is_shared else LARGER_CLAIM
+        advice = FREE_SPACE_ADVICE if disk.is_shared else LARGER_CLAIM
         raise TaskError("VolumeFull", f"the volume has no space for the backup. {advice}") from error
     await in_own_thread(_sync_file_system, disk.path)
+    return {}
 
 
 def _empty(directory: Path) -> None:

@@ -115,5 +115,5 @@ class Worker:
             await task.report({"phase": Phase.RUNNING, "reason": None, "message": None})
             repository = await task.open_repository(self._cache)
             if task.resource == RESTORES:
-                return await restore(task, repository)
+                return await restore(task, repository, self._mirrors)
             return await self._backups.back_up(task, repository)

@@ -144,6 +144,20 @@ class Repository:
         except (ValueError, LookupError) as error:
             raise failure("Failed", f"cannot read the size of snapshot {snapshot.id[:8]}: {error}") from error
 
+    async def special_files(self, snapshot: Snapshot) -> list[str]:
+        """Return the paths of a snapshot's symbolic links, devices and pipes."""
+        paths: list[str] = []
+
+        def read(line: bytes) -> None:
+            with suppress(ValueError):  # not an entry
+                entry = json.loads(line)
+                if entry.get("type") not in (None, "file", "dir"):
+                    paths.append(entry["path"].removeprefix("/"))
+
+        if snapshot.id != snapshot.receipt_id:  # otherwise the directory was empty
+            await self._run(Command(["ls", "--json", "--no-lock", "--", snapshot.id], on_line=read))
+        return paths
+
     async def snapshots(self, tags: Mapping[str, str] | None = None) -> list[Snapshot]:
         """Return the complete backups that have all these tags, oldest first. Unreadable ones are left out."""
         return _complete(await self._list(tags or {}))

@@ -14,7 +14,7 @@ from tests.support.pods import build_pod
 from tests.support.restic import PASSWORD, create_repository, describe_tree, fill
 from tests.support.waiting import eventually
 from windlass import ForbiddenError
-from windlass.apis.resources import SECRETS
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, SECRETS
 from windlass.client import Client, InProcessTransport
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.runtime import ExecResult
@@ -47,12 +47,19 @@ class Node:
         self.name = directory.name.replace("_", "-")
         self.admin = Client(server.transport)
         self.client = Client(InProcessTransport(server.app, user=f"system:node:{self.name}", groups=["system:nodes"]))
+        self._authorized_get = self.client.get
+        self.client.get = self._get
         self.clock = HurriedClock()
         self.directory = directory
         self.repository = Repository(str(create_repository(directory / "repository")), {"password": PASSWORD})
         self.by_name, self.steps, self.hanging = {}, [], set()
         self.changed = asyncio.Event()
         self.thresholds = (0, 0)
+
+    async def _get(self, resource, *arguments):
+        if resource == PERSISTENTVOLUMECLAIMS:  # the API has neither the claims nor the pods that allow reading them
+            return {}
+        return await self._authorized_get(resource, *arguments)
 
     def pods(self):
         return list(self.by_name.values())

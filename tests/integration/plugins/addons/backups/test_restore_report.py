@@ -10,7 +10,7 @@ from tests.support.backup_cluster import manifest
 from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
 from windlass.errors import BackupError
-from windlass_backups.commands import restore_cluster, restored_claims, restored_workloads
+from windlass_backups.commands import kept_claims, restore_cluster, restored_claims, restored_workloads
 from windlass_backups.writers.identity import Writer
 
 
@@ -77,6 +77,7 @@ async def test_a_drill_fails_unless_everything_is_back(monkeypatch, is_drill, ha
     monkeypatch.setattr(restored_workloads, "restore_images", AsyncMock(return_value=has_images))
     monkeypatch.setattr(restored_claims, "follow_claims", AsyncMock(return_value=claims))
     monkeypatch.setattr(restored_workloads, "follow_workloads", AsyncMock(return_value=all_run))
+    monkeypatch.setattr(kept_claims, "check_kept_claims", AsyncMock(return_value=True))
     data_dir = SimpleNamespace(root="/data", kubeconfig=str)
     with pytest.raises(BackupError, match=error) if error else nullcontext():
         assert await restore_cluster._complete(None, data_dir, 0, is_drill=is_drill, takes_over=False) is all_run

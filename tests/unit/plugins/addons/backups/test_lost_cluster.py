@@ -28,7 +28,7 @@ from windlass.clock import parse_rfc3339
 from windlass.plugin.interfaces.restore import Restore
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
 from windlass_backups.cluster import drill, preparing
-from windlass_backups.cluster.claims import replace_volumes
+from windlass_backups.cluster.claims import LOST_WRITES, replace_volumes
 from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
 from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
@@ -181,6 +181,17 @@ def test_no_node_can_use_a_volume_that_has_no_backup(objects):
     }
     assert [fits_node(volume, NODE) for volume in edited.of(PERSISTENTVOLUMES)] == [True, False]
     assert warnings == ["claim shop/remote keeps its volume, which was not on a node"]
+
+
+def test_a_kept_claim_gets_its_backup_and_remembers_what_a_lost_node_had_not_sent(objects):
+    add_claim(objects, "remote", "nfs")
+    condition = {"type": "unsent.windlass.dev/old", "status": "True", "message": "dump waits"}
+    objects.get(PERSISTENTVOLUMECLAIMS, "remote", "shop")["status"] = {"conditions": [condition]}
+    claims, edited, warnings = edit(objects, backup("remote"))
+    assert [found["metadata"]["name"] for found in edited.of(BACKUPS)] == ["remote-01"]
+    assert claims["remote"]["status"]["conditions"] == []
+    assert "Node old: dump waits" in claims["remote"]["metadata"]["annotations"][LOST_WRITES]
+    assert "Node old: dump waits" in warnings[-1]
 
 
 def test_claims_that_the_clusters_backup_has_missed_are_restored_but_not_deleted_ones(objects):

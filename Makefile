@@ -17,11 +17,11 @@ test test-% run-tests: export TMPDIR := /var/tmp
 endif
 
 REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour compose-sequences nodes csi devices claims)
-PARTS ?= test-repetitions test-upgrades test-earlier-releases test-apps test-simulation $(REFERENCE_PARTS) test-vm
+PARTS ?= test-repetitions test-upgrades test-earlier-releases test-apps test-simulation test-sequences $(REFERENCE_PARTS) test-vm
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
-.PHONY: test-earlier-releases test-apps test-simulation test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
+.PHONY: test-earlier-releases test-apps test-simulation test-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
@@ -108,7 +108,11 @@ build/apps/torch: | setup-long
 	@mv $@.new $@
 
 test-simulation: setup-long
-	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation $(ARGS)
+	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_sequences.py $(ARGS)
+
+test-sequences: setup-long
+	@.ci/setup sequences
+	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_file_sequences.py $(ARGS)
 
 test-reference:
 	@.ci/parts $(if $(ARGS),test-reference-api,$(REFERENCE_PARTS) test-upgrades)

@@ -1,20 +1,39 @@
-"""The options of `make test-simulation`."""
+"""The options of `make test-simulation` and `make test-sequences`."""
 
+import itertools
 import random
 
+from tests.support.simulator.files.episodes import SEEDS_PER_BATCH
+
 NEW_SEEDS = 10
+NEW_BATCHES = 3
 
 
 def pytest_addoption(parser):
-    parser.addoption("--seeds", default="", help="Seeds of the sequences, such as 7,9. By default, ten new ones.")
+    parser.addoption("--seeds", default="", help="Seeds of the sequences, such as 7,9 or 10-39. By default, new ones.")
     parser.addoption("--steps", default="", help="Run only this sequence, such as 'up backup join restore'.")
+    parser.addoption(
+        "--episodes", default="", help="Episodes of the file sequences, such as 'full+fence healthy+move'."
+    )
+
+
+def parse_seeds(text):
+    seeds = []
+    for part in filter(None, text.split(",")):
+        first, _, last = part.partition("-")
+        seeds += range(int(first), int(last or first) + 1)
+    return seeds
 
 
 def pytest_generate_tests(metafunc):
+    given = parse_seeds(metafunc.config.getoption("seeds", ""))
+    start = random.SystemRandom().randrange(1_000_000)
     if "seed" in metafunc.fixturenames:
-        given = [int(seed) for seed in metafunc.config.getoption("seeds", "").split(",") if seed]
-        start = random.SystemRandom().randrange(1_000_000)
         metafunc.parametrize("seed", given or range(start, start + NEW_SEEDS))
+    if "batch" in metafunc.fixturenames:
+        seeds = given or range(start * SEEDS_PER_BATCH, (start + NEW_BATCHES) * SEEDS_PER_BATCH)
+        batches = [list(batch) for _, batch in itertools.groupby(seeds, lambda seed: seed // SEEDS_PER_BATCH)]
+        metafunc.parametrize("batch", batches, ids=lambda batch: f"{batch[0]}-{batch[-1]}")
 
 
 def pytest_collection_modifyitems(config, items):

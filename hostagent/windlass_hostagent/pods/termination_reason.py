@@ -23,8 +23,6 @@ DEADLINE_EXCEEDED = TerminationReason(
     "DeadlineExceeded", "Pod was active on the node longer than the specified deadline"
 )
 """The pod is Failed whatever its exit codes. After an eviction or a shutdown, they decide, as after a deletion."""
-WRITES_SET_ASIDE = "WritesSetAside"
-"""The reason of a pod whose files will never be uploaded. It, too, is Failed whatever its exit codes."""
 
 
 def disruption_target(message: str) -> Mapping[str, str]:

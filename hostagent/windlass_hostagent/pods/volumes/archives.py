@@ -7,6 +7,7 @@ half of another copy of a database would corrupt it. No file is ever deleted.
 The agent is root, and a container can replace any path with a link. The kernel keeps every path inside the volume.
 """
 
+import errno
 import hashlib
 import io
 import json
@@ -136,7 +137,7 @@ def _write(volume: str, member: tarfile.TarInfo, content: bytes, *, has_new_mode
         new = path.with_name(UNFINISHED)
         new.unlink(missing_ok=True)
         if member.issym():
-            new.symlink_to(os.fsdecode(content))
+            _link(new, os.fsdecode(content), member.name)
         elif member.isdir():
             path.mkdir(exist_ok=True)
             _finish(_open_itself(str(path), os.O_RDONLY | os.O_DIRECTORY), owner, mode)
@@ -147,6 +148,15 @@ def _write(volume: str, member: tarfile.TarInfo, content: bytes, *, has_new_mode
                 file.flush()
                 _finish(os.dup(file.fileno()), owner, mode)
         new.replace(path)
+
+
+def _link(path: Path, target: str, name: str) -> None:
+    try:
+        path.symlink_to(target)
+    except OSError as error:
+        if error.errno != errno.EOPNOTSUPP:
+            raise
+        raise VolumeDriverError(f"{name!r} is a symbolic link, and the volume's storage has no links") from error
 
 
 def _finish(descriptor: int, owner: tuple[int, int], mode: int) -> None:

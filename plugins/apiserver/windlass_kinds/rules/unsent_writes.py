@@ -15,6 +15,8 @@ STILL_OPEN = "StillOpen"
 """The condition's reason if a program keeps changed files open, and no other reason applies."""
 ABANDONED = "Abandoned"
 """The reason with which an administrator requests that the node sets its waiting files aside."""
+WRITES_SET_ASIDE = "WritesSetAside"
+"""The reason of a pod whose files will never be uploaded. It is Failed whatever its exit codes."""
 POD_CONDITION = "windlass.dev/UnsentWrites"
 """A pod has this condition only while its end waits for an upload."""
 

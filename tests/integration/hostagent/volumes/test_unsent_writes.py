@@ -129,6 +129,7 @@ def test_a_new_agent_resumes_the_upload_and_fails_a_pod_whose_files_were_set_asi
     assert site.cluster.get("pods", "writer")["status"]["phase"] == "Running"
     UNSENT["node2"] = KEPT
     assert site.wait("writer", "Failed")["status"]["reason"] == "WritesSetAside"
+    assert "WritesSetAside" in windlass(site, "get", "pods").stdout
     start(site, "next")
     site.wait("next", "Succeeded")
 

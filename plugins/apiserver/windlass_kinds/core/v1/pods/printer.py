@@ -8,7 +8,7 @@ from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import age, since
 from windlass.apimachinery.types import Obj
-from windlass_kinds.rules.unsent_writes import awaited_uploads
+from windlass_kinds.rules.unsent_writes import WRITES_SET_ASIDE, awaited_uploads
 
 NONE = "<none>"
 TERMINAL_PHASES = frozenset({"Succeeded", "Failed"})
@@ -53,8 +53,8 @@ def summarize(pod: Obj) -> PodSummary:
         reason, ready = _sum_main(status, init_reason or reason, ready, count)
     else:
         reason = init_reason
-    if reason == "Completed" and awaited_uploads(pod):
-        reason = "WaitingForUpload"
+    if reason == "Completed":
+        reason = _unless_unsent(pod, status)
     return PodSummary(ready, total, _with_deletion(pod, status, reason), count.restarts, count.last)
 
 
@@ -125,6 +125,13 @@ def _sum_main(status: Mapping[str, Any], reason: str, ready: int, count: _Count)
     if running and _condition(status, "Ready").get("status") == "True":
         return "Running", ready
     return failure or ("NotReady" if running else reason), ready
+
+
+def _unless_unsent(pod: Obj, status: Mapping[str, Any]) -> str:
+    """Return the status of a pod whose containers have exited with 0. It is not complete without its files."""
+    if status.get("reason") == WRITES_SET_ASIDE:
+        return WRITES_SET_ASIDE
+    return "WaitingForUpload" if awaited_uploads(pod) else "Completed"
 
 
 def _with_deletion(pod: Obj, status: Mapping[str, Any], reason: str) -> str:

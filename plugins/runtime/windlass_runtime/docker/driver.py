@@ -57,7 +57,7 @@ from windlass_runtime.docker.scratch import Scratch
 from windlass_runtime.docker.sdk import SdkEngine
 from windlass_runtime.docker.stats import StatsReader
 from windlass_runtime.docker.users import Users
-from windlass_runtime.docker.volumes import fill_volumes, mount_as_volumes
+from windlass_runtime.docker.volumes import fill_volumes, mount_as_volumes, remove_copies
 from windlass_runtime.linux import capabilities
 from windlass_runtime.oom import lowest_oom_score_adj
 from windlass_runtime.owned_images import OwnedImages
@@ -137,6 +137,7 @@ class DockerDriver(NamedVolumes):
         """Remove what all pods shared on the host."""
         if self._state_dir is not None:
             mount_check.remove_leftovers(self._state_dir)
+            await asyncio.to_thread(remove_copies, self._state_dir)
         await self._limits.teardown()
         await self._gateways.remove_all()
 
@@ -308,7 +309,7 @@ class DockerDriver(NamedVolumes):
             config = await asyncio.to_thread(cdi.for_daemon, config, config.cdi, info)
         config = replace(config, mounts=[await with_possible_propagation(mount) for mount in config.mounts])
         config = replace(config, ulimits={**default_ulimits(sandbox), **config.ulimits})
-        await fill_volumes(self._scratch, config)
+        await fill_volumes(self._scratch, config, self._state_dir)
         body = translate.container_body(await self._users.resolve(config), place)
         await mount_as_volumes(self._engine, body["HostConfig"]["Mounts"])
         if self._features.selinux:

@@ -4,6 +4,7 @@ Another container may write to the volume meanwhile, so everything is created re
 is followed. Hard links become copies, and special files and extended attributes are left out.
 """
 
+import errno
 import fcntl
 import os
 import stat
@@ -14,6 +15,7 @@ from windlass_runtime.linux import syscalls as sys_
 
 UNFINISHED = ".windlass-filling"
 """Exists during the copy, so that an interrupted one is repeated."""
+PROBE = ".windlass-filling-link"
 CHUNK_BYTES = 1 << 24
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _NEW_FILE = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
@@ -58,8 +60,34 @@ def fill(root: int, path: str, volume: int) -> None:
 def _fill(source: int, target: int) -> None:
     with suppress(FileExistsError):
         os.close(os.open(UNFINISHED, _NEW_FILE, 0o600, dir_fd=target))
+    link = "" if _has_links(target) else _first_link(source)
+    if link:
+        # The volume stays empty. If it is used without the image's files, a marker would later get them overwritten.
+        os.unlink(UNFINISHED, dir_fd=target)
+        raise OSError(f"{link!r} is a symbolic link, and the volume's storage has no links")
     _copy_directory(source, target)
     os.unlink(UNFINISHED, dir_fd=target)
+
+
+def _has_links(volume: int) -> bool:
+    """Return False for S3, SFTP and WebDAV."""
+    try:
+        os.symlink(".", PROBE, dir_fd=volume)
+    except FileExistsError:
+        pass  # of an interrupted attempt
+    except OSError as error:
+        return error.errno != errno.EOPNOTSUPP  # the copy reports any other cause
+    os.unlink(PROBE, dir_fd=volume)
+    return True
+
+
+def _first_link(source: int) -> str:
+    """Return the path of a symbolic link below a directory, or ''."""
+    for path, directories, files, parent in os.fwalk(dir_fd=source):
+        for name in (*directories, *files):
+            if stat.S_ISLNK(os.stat(name, dir_fd=parent, follow_symlinks=False).st_mode):
+                return os.path.normpath(f"{path}/{name}")
+    return ""
 
 
 def _copy_directory(source: int, target: int) -> None:

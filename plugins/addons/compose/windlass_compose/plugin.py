@@ -129,10 +129,11 @@ def register_node_workers() -> Sequence[DriverRegistration]:
 
 @hookimpl(optionalhook=True)
 def register_diagnosis_checks() -> Sequence[Any]:
-    """Let `windlass why` report a second writer."""
-    from windlass_compose.guard.diagnosis import CHECK  # noqa: PLC0415 - it imports the diagnosis, which may be absent
+    """Let `windlass why` report a second writer, and a link that a volume cannot store."""
+    from windlass_compose import link_diagnosis  # noqa: PLC0415 - it imports the diagnosis, which may be absent
+    from windlass_compose.guard import diagnosis  # noqa: PLC0415 - as above
 
-    return [CHECK]
+    return [diagnosis.CHECK, link_diagnosis.CHECK]
 
 
 @hookimpl(optionalhook=True)

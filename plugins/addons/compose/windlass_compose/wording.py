@@ -152,7 +152,8 @@ def _volumes(pod: Obj) -> Iterator[tuple[str, str]]:
     for volume in pod["spec"].get("volumes") or ():
         source = volume.get("hostPath", {}).get("path")
         target = next((mount["mountPath"] for mount in _mounts(pod["spec"]) if mount["name"] == volume["name"]), "")
-        yield f"volume {volume['name']}", f"the bind mount of {source}" if source else f"the mount of {target}"
+        if source or target:  # no container mounts an archive
+            yield f"volume {volume['name']}", f"the bind mount of {source}" if source else f"the mount of {target}"
 
 
 def _plain_secrets(spec: Obj, keys: list[str]) -> Iterator[str]:

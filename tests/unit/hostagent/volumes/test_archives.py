@@ -1,9 +1,11 @@
 """Unpacking an archive never loses what a container has written, and never leaves the volume."""
 
+import errno
 import io
 import os
 import stat
 import tarfile
+from unittest.mock import Mock
 
 import pytest
 
@@ -138,3 +140,9 @@ async def test_only_a_pods_own_storage_is_filled(volume, source, target, readonl
     with pytest.raises(RuntimeDriverError, match="cannot unpack volume parts into data"):
         await Unpacker(print).fill(pod_volumes(volume, source, target, readonly=readonly))
     assert texts(volume) == {}
+
+
+def test_link_that_the_storage_rejects_is_named(volume, monkeypatch):
+    monkeypatch.setattr("pathlib.Path.symlink_to", Mock(side_effect=OSError(errno.EOPNOTSUPP, "not supported")))
+    with pytest.raises(VolumeDriverError, match="'current' is a symbolic link, and the volume's storage has no links"):
+        unpack(volume, {"current": ""}, type=tarfile.SYMTYPE, linkname="other")

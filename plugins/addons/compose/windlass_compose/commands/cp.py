@@ -13,14 +13,17 @@ from typing import IO
 
 import click
 
-from windlass import WindlassError
+from windlass import Obj, WindlassError
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.interfaces.exec_extras import ARCHIVE_COMMAND
 from windlass_cli.public import run_in_container
 from windlass_compose.commands.idle_copy import idle_copy, is_in_volume
 from windlass_compose.commands.options import flag, ignored, index_option
 from windlass_compose.commands.target import Target, report
+from windlass_compose.links import describe_classes, move_command, remote_claims
 from windlass_compose.status import Container, Service
+from windlass_kinds.objects.volumes import claims_of
 
 PERMISSIONS = 0o777
 RESOLVE = 'readlink -f "$0" || echo "$0"'
@@ -164,8 +167,26 @@ def _upload(target: Target, container: Container, source: str, path: str, *, kee
                     archive.add(child, child.name, filter=owned)
             else:
                 archive.add(local, name, filter=owned)
+            has_links = any(not (member.isfile() or member.isdir()) for member in archive.getmembers())
         file.seek(0)
-        _run(target, container, "tar", "-xpf", "-", "-C", directory, stdin=file.fileno())
+        try:
+            _run(target, container, "tar", "-xpf", "-", "-C", directory, stdin=file.fileno())
+        except OSError:
+            if has_links:
+                _explain_links(target, container.pod)
+            raise
+
+
+def _explain_links(target: Target, pod: Obj) -> None:
+    """Name a likely cause for which `tar` has only an error number."""
+    mounted = dict(claims_of(pod))
+    stored = target.scope.items(PERSISTENTVOLUMECLAIMS)
+    claims = remote_claims(claim for claim in stored if claim["metadata"]["name"] in mounted)
+    if claims:
+        report(
+            f"note: S3, SFTP and WebDAV store no links or special files, and {describe_classes(claims)}. "
+            f"Copy plain files, or move the claim to a local or NFS class, as with {move_command(claims[0])}"
+        )
 
 
 def _download(target: Target, container: Container, path: str, destination: str, *, follows: bool) -> None:

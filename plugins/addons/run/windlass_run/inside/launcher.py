@@ -107,6 +107,10 @@ class Launcher:
             copier.join(GRACE_SECONDS)
             if copier.is_alive():
                 self._fault = "may have lost output: a background process kept it open"
+        if code == NOT_EXECUTABLE and self._has_no_modes():
+            self._warn(
+                "the default StorageClass has no executable files, so start a script with its interpreter, such as sh"
+            )
         if self._is_interrupted:
             self._record(f"was interrupted, and exited with {code}")
             code = code or KILLED_BY + signal.SIGTERM
@@ -238,6 +242,13 @@ class Launcher:
         with suppress(OSError):
             markers = (name.partition(".") for name in os.listdir(self._state))
             return any(kind == role and os.path.exists(f"/proc/{pid}") for kind, _, pid in markers)
+        return False
+
+    def _has_no_modes(self) -> bool:
+        probe = f"{self._volume}/before"
+        with suppress(OSError):
+            os.chmod(probe, 0o744)
+            return not os.stat(probe).st_mode & 0o100
         return False
 
     def _record(self, text: str) -> None:

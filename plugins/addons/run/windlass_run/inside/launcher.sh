@@ -114,6 +114,18 @@ prepare() {
     mv "$_volume/before.new" "$_volume/before" && rm -rf "$_volume/seed"
 }
 
+# Print what may have kept `tar` from creating a link.
+explain_links() {
+    command -v ln >/dev/null && true >"$_volume/probe" || return
+    ln -s probe "$_volume/probe.link" ||
+        echo ': the default StorageClass has no links, so send only plain files, or make another class the default'
+    rm -f "$_volume/probe" "$_volume/probe.link"
+} 2>/dev/null
+
+has_no_modes() {
+    chmod +x "$_volume/before" 2>/dev/null && [ ! -x "$_volume/before" ]
+}
+
 # The command may need the files in the image's own working directory, which a mount would hide.
 needs_own_directory() {
     if [ "$PWD" != / ]; then
@@ -245,7 +257,7 @@ check_image
 mkdir -p "$_state"
 true >>"$_volume/stdout"
 true >>"$_volume/stderr"
-[ -e "$_volume/before" ] || prepare 2>>"$_volume/stderr" || fail 125 'could not fill its directory'
+[ -e "$_volume/before" ] || prepare 2>>"$_volume/stderr" || fail 125 "could not fill its directory$(explain_links)"
 choose_directory "$@"
 [ -e "$1" ] || command -v "$1" >/dev/null || fail 127 "could not start: $1: No such file or directory"
 if [ "$_streams" = terminal ]; then
@@ -260,6 +272,9 @@ run_program "$@"
 end_leftovers
 within $_GRACE_SECONDS is_copied || fault 'may have lost output: a background process kept it open'
 save_own_directory
+if [ $_code = 126 ] && has_no_modes; then
+    warn 'the default StorageClass has no executable files, so start a script with its interpreter, such as sh'
+fi
 if [ $_ended = interrupted ]; then
     record "was interrupted, and exited with $_code"
     [ $_code != 0 ] || _code=143

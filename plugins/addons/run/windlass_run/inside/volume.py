@@ -67,10 +67,7 @@ def copy_tree(source: str, target: str) -> None:
         new = f"{target}/{name}"
         status = os.lstat(old)
         if stat.S_ISLNK(status.st_mode):
-            try:
-                os.symlink(os.readlink(old), new)
-            except OSError:
-                warn(f"the link {old} is left out, because the run's storage has no links")
+            link(os.readlink(old), new)
         elif not os.access(old, os.R_OK):  # the program could not read it either
             continue
         elif stat.S_ISDIR(status.st_mode):
@@ -79,6 +76,15 @@ def copy_tree(source: str, target: str) -> None:
             with open(new, "wb") as file:
                 copy(old, file)
             set_attributes(new, status.st_mode & 0o755, status.st_mtime_ns)
+
+
+def link(target: str, path: str) -> None:
+    """Create a symbolic link in `files`, if the storage has them."""
+    try:
+        os.symlink(target, path)
+    except OSError:
+        name = path[len("files") :]
+        warn(f"the link {name} is left out, because the run's storage has no links; use another default StorageClass")
 
 
 def warn(text: str) -> None:
@@ -107,7 +113,14 @@ def prepare(code: str, seeds: str) -> None:
 
             with tarfile.open(f"{seeds}/{part}.tar", "r:") as archive:
                 archive.extraction_filter = lambda member, _: member
-                archive.extractall("files")  # noqa: S202 - the user's own
+                # If tarfile cannot create a link, it extracts something else or nothing, without an error.
+                archive.extractall("files", [member for member in archive if not member.issym()])  # noqa: S202 - the user's own
+                for member in filter(tarfile.TarInfo.issym, archive):
+                    path = f"files/{member.name}"
+                    os.makedirs(os.path.dirname(path), exist_ok=True)
+                    with suppress(FileNotFoundError):
+                        os.unlink(path)
+                    link(member.linkname, path)
     for record in read_or_empty(f"{seeds}/attributes").split(b"\0")[:-1]:
         mode, modified_ns, name = os.fsdecode(record).split(" ", 2)
         set_attributes(f"files{name}", int(mode, 8), int(modified_ns))

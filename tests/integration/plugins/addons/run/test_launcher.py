@@ -50,6 +50,21 @@ def test_a_missing_tool_is_reported_before_the_program_starts(pod):
     assert pod.message.read_text() == "windlass: cannot use the launcher: its image has no no-such-tool"
 
 
+@pytest.mark.parametrize("language", ["sh"])
+def test_storage_without_modes_and_links_is_named(pod, tmp_path):
+    write_files(tmp_path / "bin", {"chmod": "#!/bin/sh\n", "ln": "#!/bin/sh\nexit 1"})
+    for program in (tmp_path / "bin").iterdir():
+        program.chmod(0o755)
+    pod.environment["PATH"] = f"{tmp_path}/bin:{os.environ['PATH']}"
+    assert pod.launch("exit 126") == 126
+    assert "StorageClass has no executable files" in printed(pod, "stderr")
+
+    (pod.volume / "before").unlink()
+    (pod.run.seeds.directory / "all.tar").write_text("an archive that tar cannot extract")
+    assert pod.launch("true") == 125
+    assert "StorageClass has no links" in pod.message.read_text()
+
+
 def test_a_missing_command_is_named(pod):
     assert pod.start("no-such-command").wait(TIMEOUT_SECONDS) == 127
     assert pod.message.read_text() == "windlass: could not start: no-such-command: No such file or directory"

@@ -94,6 +94,11 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
         raise NoSnapshotError(
             f"PV {volume['metadata']['name']} was not provisioned by a driver that supports snapshots"
         )
+    if driver == "windlass.dev/remote":  # a VolumeSnapshotClass would not help
+        raise NoSnapshotError(
+            f"StorageClass {volume['spec'].get('storageClassName')} is remote storage, which has no snapshots; "
+            f"clone claim {name} with a dataSource, or run `windlass volumes backup {name}`"
+        )
     chosen = choose_class(snapshot, driver, classes)
     metadata = snapshot["metadata"]
     return {

@@ -101,3 +101,11 @@ def test_the_content_names_the_secret_of_its_class(bound):
 def test_a_secret_needs_a_namespace_that_the_user_cannot_choose(bound, namespace):
     with pytest.raises(NoSnapshotError, match="snapshotter-secret-namespace must be a valid name"):
         with_secret(bound, name="login", **namespace)
+
+
+def test_remote_class_is_named_with_the_alternatives(bound):
+    claim, volume = bound
+    volume["metadata"]["annotations"][PROVISIONED_BY] = "windlass.dev/remote"
+    volume["spec"]["storageClassName"] = "files"
+    with pytest.raises(NoSnapshotError, match=r"StorageClass files .* no snapshots; clone claim c .* volumes backup c"):
+        new_content(snapshot(), claim, volume, [])

@@ -48,10 +48,10 @@ def describe_task(task: Obj) -> str:
 
 
 def describe_unsent(claim_name: str, unsent: Mapping[str, str]) -> str:
-    """Return what the nodes report about a claim's unsent files, or '' if there are none."""
+    """Return what the nodes report about a claim's unsent files, or ''. Each report names its node."""
     if not unsent:
         return ""
-    reports = " ".join(f"Node {node}: {sentence.removesuffix('.')}." for node, sentence in sorted(unsent.items()))
+    reports = " ".join(f"{sentence.removesuffix('.')}." for _, sentence in sorted(unsent.items()))
     return f"claim {claim_name} has files that its server lacks. {reports}"
 
 

@@ -190,8 +190,8 @@ def test_a_kept_claim_gets_its_backup_and_remembers_what_a_lost_node_had_not_sen
     claims, edited, warnings = edit(objects, backup("remote"))
     assert [found["metadata"]["name"] for found in edited.of(BACKUPS)] == ["remote-01"]
     assert claims["remote"]["status"]["conditions"] == []
-    assert "Node old: dump waits" in claims["remote"]["metadata"]["annotations"][LOST_WRITES]
-    assert "Node old: dump waits" in warnings[-1]
+    assert "dump waits" in claims["remote"]["metadata"]["annotations"][LOST_WRITES]
+    assert "dump waits" in warnings[-1]
 
 
 def test_claims_that_the_clusters_backup_has_missed_are_restored_but_not_deleted_ones(objects):

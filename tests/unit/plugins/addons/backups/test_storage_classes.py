@@ -112,7 +112,7 @@ async def test_failed_upload_fails_the_restore_and_leaves_no_file(restoring, mon
 async def test_restore_fails_if_its_claim_reports_unsent_files(restoring):
     condition = {"type": "unsent.windlass.dev/node1", "status": "True", "message": "file waits"}
     restoring.claim["status"] = {"conditions": [condition]}
-    with pytest.raises(TaskError, match="Node node1: file waits"):
+    with pytest.raises(TaskError, match="file waits"):
         await restoring.run()
 
 

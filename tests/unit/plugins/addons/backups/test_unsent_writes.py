@@ -23,8 +23,8 @@ from windlass_backups.node import backup as node_backup
 from windlass_backups.node.task import Task
 from windlass_backups.restic.repository import Snapshot
 
-CONDITION = {"type": "unsent.windlass.dev/node2", "status": "True", "message": "dump is not uploaded"}
-REPORT = "Node node2: dump is not uploaded."
+CONDITION = {"type": "unsent.windlass.dev/node2", "status": "True", "message": "Node node2 has not uploaded dump."}
+REPORT = CONDITION["message"]
 INCOMPLETE = {"reason": "UnsentWrites", "message": REPORT, "snapshotID": "a" * 64}
 
 

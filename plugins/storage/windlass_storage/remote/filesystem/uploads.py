@@ -1,7 +1,6 @@
 """Keeps the changes to files in the spool, and gets them to the server."""
 
 import errno
-import filecmp
 import os
 import shutil
 import threading
@@ -187,7 +186,7 @@ class Uploads:
         return current
 
     def _may_replace(self, file: File, path: str, current: Version | None, *, is_awaited: bool) -> bool:
-        """Decide about a version on the server. What another node has appended is merged into the file."""
+        """Decide about a version on the server. What a program appends is added to that version."""
         record = _record(file)
         if current == record.base or record.overwrites:
             return True
@@ -198,13 +197,12 @@ class Uploads:
         theirs = self._spool.new_content()
         try:
             self._server.download(path, theirs)
-            if record.appended_at is None:
-                # An upload that was reported as failed may have arrived. That of a new file may have arrived in part.
-                is_partial = record.base is None and current.size > 0 and _is_start_of(theirs, file)
-                return is_partial or filecmp.cmp(theirs, file.content, shallow=False)
-            is_own = record.error and os.path.getsize(theirs) >= record.appended_at and _is_start_of(theirs, file)
-            if not is_own:
-                self._append_to(theirs, file, record.appended_at, current)
+            if _is_earlier_upload(theirs, file):
+                return True
+            # Without its program, an old append may be to a content that the other node has replaced on purpose.
+            if record.appended_at is None or not file.writers:
+                return False
+            self._append_to(theirs, file, record.appended_at, current)
             return True
         finally:
             with suppress(FileNotFoundError):
@@ -269,6 +267,17 @@ def _adopt(file: File, content: str) -> None:
 
 def _has_data(path: str) -> bool:
     return os.path.exists(path) and os.path.getsize(path) > 0
+
+
+def _is_earlier_upload(theirs: str, file: File) -> bool:
+    """Return whether the server's content is from an upload of these changes that was not seen to succeed."""
+    record = _record(file)
+    length = os.path.getsize(theirs)
+    if not record.is_waiting or not _is_start_of(theirs, file):
+        return False
+    is_cut = record.base is None and length > 0  # only a new file is uploaded in place
+    was_continued = record.appended_at is not None and length > record.appended_at
+    return length == file.size or is_cut or was_continued
 
 
 def _is_start_of(path: str, file: File) -> bool:

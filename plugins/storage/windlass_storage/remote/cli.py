@@ -172,8 +172,6 @@ async def _check_from_nodes(
     async with trial_secret(client, secret) as secret_name:
         await _check(NodeChecks(client, share, secret_name, flags["timeout"]), nodes, is_new=is_new)
     click.echo(f"{share.url} is writable from {', '.join(nodes)}")
-    if secret.get("session_token"):
-        click.echo(credentials.EXPIRY_WARNING, err=True)
 
 
 async def _check(checks: NodeChecks, nodes: Sequence[str], *, is_new: bool) -> None:

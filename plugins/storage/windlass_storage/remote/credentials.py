@@ -121,6 +121,8 @@ def _add_s3_keys(found: dict[str, str], flags: Mapping[str, Any]) -> None:
         found.update({key: value for key, value in inherited.items() if value})
     if "access_key_id" not in found:
         raise click.UsageError("pass --access-key-id, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+    if found.get("session_token"):
+        click.echo(EXPIRY_WARNING, err=True)
 
 
 def _forget_keys(found: dict[str, str]) -> None:

@@ -113,6 +113,14 @@ def test_empty_endpoint_declares_amazon():
     assert secret == {"endpoint": "", "access_key_id": "id", "secret_access_key": "key"}
 
 
+def test_session_token_gets_a_warning(aws, capsys):
+    gathered("s3://b")
+    assert "expires" not in capsys.readouterr().err
+    aws.setenv("AWS_SESSION_TOKEN", "token")
+    assert gathered("s3://b")["session_token"] == "token"
+    assert "session token, which expires" in capsys.readouterr().err
+
+
 def test_secret_relocates_only_its_own_share():
     old = Share("nfs://old/x", "id", "ours", "vers=3")
     new = Share("nfs://new/y", "id", "ours")

@@ -54,14 +54,6 @@ def remote_environment(directory: Path, address: Address, secret: Mapping[str, s
     return {"RCLONE_CONFIG": os.devnull, **variables}
 
 
-def write_config(directory: Path, address: Address, secret: Mapping[str, str]) -> Path:
-    """Write the configuration of the remote `share`, and return its path."""
-    options = _options(directory, address, secret)
-    path = directory / "rclone.conf"
-    write_atomically(path, "[share]\n" + "".join(f"{key} = {value}\n" for key, value in options.items()))
-    return path
-
-
 def _options(directory: Path, address: Address, secret: Mapping[str, str]) -> dict[str, str]:
     given = {key: value for key, value in secret.items() if key != LOCATION}
     _require_server(address, given)
@@ -163,15 +155,21 @@ class RcloneFiles:
 
     def names(self, path: str) -> list[str]:
         """List a directory."""
-        return [line.rstrip("/") for line in self._run("lsf", path, may_be_missing=True).splitlines()]
+        if self._address.scheme != "s3":
+            return [line.rstrip("/") for line in self._run("lsf", path, may_be_missing=True).splitlines()]
+        # Some services still list a directory whose files were all deleted.
+        files = self._run("lsf --recursive --files-only", self._directory(path), may_be_missing=True)
+        return sorted({line.partition("/")[0] for line in files.splitlines()})
 
     def make_data(self, path: str) -> None:
         """Create a directory."""
-        self._run("mkdir", path)
+        self._run("mkdir", self._directory(path))
 
     def copy(self, source: str, target: str) -> None:
         """Copy a directory, within the service if that is able to."""
-        self._run("copy --create-empty-src-dirs", source, target, timeout_seconds=None)
+        self._run(
+            "copy --create-empty-src-dirs", self._directory(source), self._directory(target), timeout_seconds=None
+        )
 
     def remove_file(self, path: str) -> None:
         """Remove a file."""
@@ -179,10 +177,12 @@ class RcloneFiles:
 
     def remove_tree(self, path: str) -> None:
         """Remove a directory and its content. A versioned bucket keeps the versions."""
-        # S3's own purge deletes every version. Without it, rclone deletes each file as a pod would.
-        verb = "purge --disable=Purge" if self._address.scheme == "s3" else "purge"
+        if self._address.scheme == "s3":
+            # S3's own purge deletes every version. Without it, rclone deletes each file as a pod would.
+            self._run("purge --disable=Purge", self._directory(path), may_be_missing=True, timeout_seconds=None)
+            return
         try:
-            self._run(verb, path, timeout_seconds=None)
+            self._run("purge", path, timeout_seconds=None)
         except ShareError:
             # Each backend has another error for a missing directory.
             parent, _, name = path.rpartition("/")
@@ -197,6 +197,10 @@ class RcloneFiles:
     def free_bytes(self) -> int:
         """Return a nominal value: most services report none."""
         return UNLIMITED_BYTES
+
+    def _directory(self, path: str) -> str:
+        """Keep rclone from asking S3 whether a path is a file: SeaweedFS says so of a versioned bucket's directory."""
+        return f"{path}/" if path and self._address.scheme == "s3" else path
 
     def _run(
         self,

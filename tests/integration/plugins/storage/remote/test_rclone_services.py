@@ -110,6 +110,14 @@ def test_removal_leaves_the_versions(server, tmp_path):
     assert not [request.path for request in server.requests if "version" in request.path]
 
 
+def test_directory_is_not_taken_for_a_file(server, tmp_path):
+    server.objects = dict.fromkeys(["prefix/volume", "prefix/volume/a", "prefix/volume/emptied/"], b"")
+    files = bucket_of(server, tmp_path)
+    assert files.names("volume") == ["a"]
+    files.remove_tree("volume")
+    assert files.names("volume") == []
+
+
 @pytest.mark.parametrize("value", ["`a`b", "a%(type)sb", '"""a"""b', "#a;b #c"])
 def test_plain_secret_arrives_unchanged(server, tmp_path, value):
     bucket_of(server, tmp_path, session_token=value).names("")

@@ -110,6 +110,7 @@ class VolumeManager:
         self.uses.release = self._release
         self._health = VolumeHealth(self.uses, clock, self._users, node.record_event)
         self.unsent = UnsentTracker(node.data_dir, self.uses, client, clock, node.current)
+        self.uses.before_upload = self.unsent.set_aside_if_fenced
         self.uploads = PodUploads(node.data_dir, self.uses, self.unsent)
         self._tokens = PodTokens(client, clock)
         self._unpacker = Unpacker(node.record_event)

@@ -49,6 +49,8 @@ class VolumeUses:
         self.calls = VolumeCalls(client)
         self.admit: Callable[[str, Use], Awaitable[None]] | None = None
         """Called with a pod's UID before its use is recorded; see `ExclusiveVolumes`."""
+        self.before_upload: Callable[[str], Awaitable[None]] = _nothing
+        """Called with a PersistentVolume's name before each call that may make its driver upload its cache."""
         self.on_use: Callable[[str], None] = lambda _name: None
         """Called with the name of each PersistentVolume that is staged."""
         self.attach: Callable[[Obj], Awaitable[Obj]] = _unchanged
@@ -72,6 +74,7 @@ class VolumeUses:
                 raise VolumeDriverError(ONE_POD_ONLY)
             if self.admit is not None:
                 await self.admit(uid, use)
+            await self.before_upload(use.name)
             record = self._pods / uid / CLAIMS / volume
             await asyncio.to_thread(write_use, record, use)
             attached = await self.attach(use.persistent_volume)
@@ -93,6 +96,7 @@ class VolumeUses:
             async with self.lock(use.name):
                 is_last = not await self._others(uid, use)
                 if is_last:
+                    await self.before_upload(use.name)
                     # The record is removed last, so that the next agent unstages again after a crash here.
                     staging = str(self._staging / use.name)
                     with await self.calls.for_teardown(use.persistent_volume):
@@ -116,6 +120,7 @@ class VolumeUses:
                 await self.admit(next(iter(users)), use)
             if users and not driver.stages:
                 return
+            await self.before_upload(use.name)
             resume = driver.node_stage_volume if users else driver.node_unstage_volume
             with await self.calls.for_teardown(use.persistent_volume):
                 await call_driver(resume(use.persistent_volume, staging), MOUNT_SECONDS)
@@ -168,6 +173,10 @@ class VolumeUses:
         if driver is None:
             raise VolumeDriverError(f"driver {use.driver} is no longer installed")
         return driver
+
+
+async def _nothing(_name: str) -> None:
+    pass
 
 
 async def _unchanged(volume: Obj) -> Obj:

@@ -204,6 +204,20 @@ def test_a_lost_node_is_reported_until_its_files_are_abandoned(site):
     assert unsent_writes(claim(site)) == {}
 
 
+def test_a_fenced_node_returns_without_uploading_to_a_shared_claim(site):
+    start(site)
+    UNSENT["node2"] = FULL
+    wait_for_reason(site, "Waiting")
+    site.cluster.stop_node("node2")
+    site.cluster.advance(70)
+    assert windlass(site, "fence", "node2", "--yes").exit_code == 0
+    site.cluster.wait_for("pods", "writer", lambda found: not found, seconds=120)
+    CALLS.clear()
+    site.restart("node2")
+    wait_for_reason(site, "SetAside")
+    assert verbs("node2")[0] == "fence"
+
+
 def test_an_expansion_keeps_the_report_of_a_node_with_the_longest_name(site):
     start(site)
     node = ".".join(["n" * 63] * 4)[:253]

@@ -21,6 +21,7 @@ from windlass_hostagent.pods.termination_reason import TerminationReason, disrup
 from windlass_hostagent.pods.volumes.unsent.condition import Report, describe, describe_failure
 from windlass_hostagent.pods.volumes.unsent.publisher import ClaimPublisher
 from windlass_hostagent.pods.volumes.uses import Use, VolumeUses, read_use, write_use
+from windlass_kinds.rules.remote_volumes import is_fenced
 from windlass_kinds.rules.unsent_writes import UNKNOWN, WAITING
 from windlass_kinds.rules.volume_matching import claim_ref
 
@@ -98,6 +99,23 @@ class UnsentTracker:
         if volume is not None:
             await self._check(volume)
         return volume
+
+    async def set_aside_if_fenced(self, name: str) -> None:
+        """Keep a fenced node from uploading the files that its pods' replacements have done without.
+
+        The caller has the volume's lock. Raises VolumeDriverError.
+        """
+        await self._load()
+        volume = self._volumes.get(name)
+        node = self._current()
+        if volume is None or (node is not None and not is_fenced(node)):
+            return
+        await self._check(volume)
+        if not volume.unsent.waiting or not isinstance(self._uses.driver(volume.use), VolumeFencer):
+            return
+        if node is None:
+            raise VolumeDriverError(f"the uploads of volume {name} wait until the agent has read its Node")
+        await self._set_aside(volume)
 
     async def run(self) -> None:
         """Poll until cancelled."""
@@ -239,13 +257,18 @@ class UnsentTracker:
     async def _abandon(self, volume: TrackedVolume) -> None:
         """Set the waiting files aside. That ends the mount, so the volume's pods on this node must stop."""
         use = volume.use
-        driver = self._uses.driver(use)
-        if not isinstance(driver, VolumeFencer):
+        if not isinstance(self._uses.driver(use), VolumeFencer):
             raise VolumeDriverError(f"driver {use.driver} cannot set files aside")
         message = f'The unsent writes of claim "{volume.publisher.claim["name"]}" on this node were abandoned.'
         for uid in await self._uses.users(use.name):
             self.fail_pod(uid, TerminationReason("WritesAbandoned", message, 0.0, [disruption_target(message)]))
         async with self._uses.lock(use.name):
+            await self._set_aside(volume)
+
+    async def _set_aside(self, volume: TrackedVolume) -> None:
+        use = volume.use
+        driver = self._uses.driver(use)
+        if isinstance(driver, VolumeFencer):
             with self._uses.calls.as_before(use.persistent_volume):
                 fencing = driver.node_fence_volume(use.persistent_volume, self._uses.staging_path(use.name))
                 await call_driver(fencing, MOUNT_SECONDS)

@@ -32,6 +32,8 @@ FLAGS = (
 COMMAND_SECONDS = 3600
 _PORT = re.compile(rb"Serving remote control on \W?http://127\.0\.0\.1:(\d+)")
 _FULL = re.compile(r"no space left|insufficient storage|quota ?exceeded|exceeded.*quota|storage ?full", re.IGNORECASE)
+_UNSPECIFIC = re.compile(r"405 Method Not Allowed|\"Failure\" \(SSH_FX_FAILURE\)")
+"""What `rclone serve webdav` and OpenSSH respond when their disk is full."""
 
 
 class Settings(NamedTuple):
@@ -187,4 +189,6 @@ def _message(body: bytes) -> str:
 
 
 def _error(message: str) -> OSError:
+    if _UNSPECIFIC.search(message):
+        return OSError(errno.EIO, f"{message} (the server may be full)")
     return OSError(errno.ENOSPC if _FULL.search(message) else errno.EIO, message)

@@ -33,6 +33,10 @@ class RcloneServer:
     def url(self):
         return f"{self.protocol}://app@{self.host}:{self.port}"
 
+    @property
+    def known_hosts(self):
+        return "".join(f"[{self.host}]:{self.port} {path.read_text()}" for path in self.cache.rglob("*.pub"))
+
     def start(self, password=PASSWORD):
         log = self.root.with_suffix(".log")
         flags = [f"--addr={self.host}:{self.port}", f"--cache-dir={self.cache}", "--dir-cache-time=0s", "--user=app"]
@@ -58,7 +62,7 @@ class RcloneServer:
 
 @contextmanager
 def cleaned_up(directory):
-    """Remove the rclone processes and mounts that a test leaves in a directory."""
+    """Remove the mounts' processes and mounts that a test leaves in a directory."""
     try:
         yield
     finally:

@@ -35,9 +35,11 @@ def process_of(node):
 
 
 def write_while_down(node, server):
-    with (node.target / "file").open("w") as file:
-        server.stop()
-        file.write("cached")
+    file = (node.target / "file").open("w")
+    server.stop()
+    file.write("cached")
+    with pytest.raises(OSError, match="Input/output"):
+        file.close()
 
 
 async def test_volume_is_released_only_after_its_uploads(node, server, monkeypatch):
@@ -73,7 +75,7 @@ async def test_returning_node_does_not_overwrite_newer_data(node, server, tmp_pa
     (server.root / FILE).write_text("newer")
     await node.unmount(volume)
     assert (server.root / FILE).read_text() == "newer"
-    assert [path.read_text() for path in node.directory.glob("unsent/*/vfs/**/file")] == ["cached"]
+    assert [path.read_text() for path in node.directory.glob("unsent/pvc-1/*/file")] == ["cached"]
     assert [one.reason for one in await node.driver.degradations()] == ["UnsentWrites"]
 
 
@@ -162,7 +164,7 @@ async def test_open_file_is_reported_and_backed_up(node, server, tmp_path, monke
     volume = await node.add(server.url)
     (server.root / FILE).write_text("uploaded")
     (await node.mount(volume) / "part").mkdir()
-    monkeypatch.setattr(daemon, "OVERDUE_SECONDS", 0)
+    monkeypatch.setattr(rclone_mounts, "OVERDUE_SECONDS", 0)
     monkeypatch.setattr("windlass_storage.remote.driver.CONDITION_SECONDS", 60)
     mirror = tmp_path / "mirror"
     with (node.target / "part/log").open("wb", buffering=0) as log:
@@ -170,6 +172,7 @@ async def test_open_file_is_reported_and_backed_up(node, server, tmp_path, monke
         async with consistent_mirror(str(node.target), mirror, nullcontext, 1 << 20):
             assert (mirror / "file").read_text() == "uploaded"
             assert (mirror / "part/log").read_text() == "cached"
+        log.write(b" again")  # a child process may have closed its copy of the descriptor, which uploads the file
         assert "such as 'log'" in await node.condition(volume)
     disk = await Disk.of(AsyncMock(eviction_thresholds=AsyncMock(return_value=(0, 0))), node.target)
     _, spare_inodes = await disk.spare()
@@ -178,8 +181,7 @@ async def test_open_file_is_reported_and_backed_up(node, server, tmp_path, monke
 
 async def test_sftp_checks_the_key_of_the_server(node, tmp_path):
     with RcloneServer(tmp_path / "served", "sftp") as server:
-        keys = "".join(f"[127.0.0.1]:{server.port} {path.read_text()}" for path in server.cache.rglob("*.pub"))
-        with using_secret({"pass": PASSWORD, "known_hosts_file": keys}):
+        with using_secret({"pass": PASSWORD, "known_hosts_file": server.known_hosts}):
             volume = await node.add(f"{server.url}/prefix")
             (await node.mount(volume) / "file").touch()
             await node.unmount(volume)

@@ -39,6 +39,7 @@ _UNSPECIFIC = re.compile(r"405 Method Not Allowed|\"Failure\" \(SSH_FX_FAILURE\)
 class Settings(NamedTuple):
     """How to reach a volume. `environment` defines rclone's remote `share`, and `root` is the volume's path on it.
 
+    `root` ends with a slash, so that rclone does not ask S3 whether it is a file: SeaweedFS says so of a directory.
     `revision` changes with the credentials, some of which are in files.
     """
 

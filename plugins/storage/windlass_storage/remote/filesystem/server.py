@@ -123,7 +123,9 @@ class Server:
 
     def move_directory(self, path: str, new_path: str) -> None:
         """Rename a directory to a path that does not exist. S3 moves its files one by one."""
-        source, target = REMOTE + _remote(path), REMOTE + _remote(new_path)
+        # Not through the alias, which would drop the slash. See `Settings`.
+        root = self._control.settings.root
+        source, target = f"{root}{_remote(path)}/", f"{root}{_remote(new_path)}/"
         # In a group of its own, because rclone keeps the source directories if its group ever had an error.
         options = {"createEmptySrcDirs": "true", "deleteEmptySrcDirs": "true", "_config": '{"IgnoreTimes": true}'}
         self._control.call("sync/move", srcFs=source, dstFs=target, **options)

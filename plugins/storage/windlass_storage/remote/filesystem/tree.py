@@ -4,6 +4,7 @@ A file's lock is taken first, then `using` or `moving`, then the tree's mutex, w
 """
 
 import errno
+import math
 import threading
 import time
 from collections.abc import Iterator
@@ -15,7 +16,8 @@ from windlass_storage.remote.filesystem.server import Entry, Server, Version
 CACHE_SECONDS = 2.0
 """How long another node's changes stay unseen, except by `open`."""
 CACHE_PER_LISTING_SECOND = 10
-"""A slow listing is kept for longer, so that listing a large directory again takes at most a tenth of the time."""
+CACHE_PER_ENTRY_SECONDS = 0.05
+"""Lookups use a listing for longer if it was both slow and large, or each file that is opened would repeat it."""
 
 
 class Tree:
@@ -135,7 +137,7 @@ class Tree:
 
     def children(self, directory: Directory, *, fresh: bool = False) -> dict[str, Directory | File]:
         """Return a copy of a directory's entries. Lists it on the server, unless a recent listing will do."""
-        self._list_if_outdated(directory, fresh=fresh)
+        self._list_if_outdated(directory, max_age_seconds=0.0 if fresh else CACHE_SECONDS)
         with self._mutex:
             return dict(directory.children)
 
@@ -182,17 +184,17 @@ class Tree:
                 return False
             return _update(file, version, time.monotonic() + CACHE_SECONDS)
 
-    def _list_if_outdated(self, directory: Directory, *, fresh: bool = False) -> None:
+    def _list_if_outdated(self, directory: Directory, max_age_seconds: float = math.inf) -> None:
         with self.using(directory) as path, directory.lock:
             started = time.monotonic()
-            if started < directory.valid_until and not fresh:
+            if started < min(directory.valid_until, directory.listed_at + max_age_seconds):
                 return
             directory.changed_names = set()
             try:
                 entries = self._list(directory, path)
                 with self._mutex:
                     directory.listed_at = time.monotonic()
-                    seconds = max(CACHE_SECONDS, CACHE_PER_LISTING_SECOND * (directory.listed_at - started))
+                    seconds = cache_seconds(directory.listed_at - started, len(entries))
                     directory.valid_until = directory.listed_at + seconds
                     _merge(directory, entries)
             finally:
@@ -209,6 +211,11 @@ class Tree:
             with self._mutex:
                 _unlist(directory)
             raise OSError(errno.ESTALE, "another node has deleted it") from None
+
+
+def cache_seconds(listing_seconds: float, entries: int) -> float:
+    """Return how long lookups use a listing. Pure."""
+    return max(CACHE_SECONDS, min(CACHE_PER_LISTING_SECOND * listing_seconds, CACHE_PER_ENTRY_SECONDS * entries))
 
 
 def join(directory: str, name: str) -> str:

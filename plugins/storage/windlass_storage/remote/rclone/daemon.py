@@ -81,7 +81,7 @@ class Daemon:
         settings = {
             "program": require_rclone(),
             "environment": environment() | remote_environment(self.directory, address, secret),
-            "root": remote_path(address, path),
+            "root": remote_path(address, f"{path}/"),
             "scheme": address.scheme,
             "revision": os.urandom(8).hex(),
         }

@@ -191,7 +191,7 @@ class RcloneFiles:
 
     def measure(self, path: str) -> tuple[int, int]:
         """Return the size and the number of the files below a directory. S3 lists a thousand in one request."""
-        found = json.loads(self._run("size --json", path, timeout_seconds=None))
+        found = json.loads(self._run("size --json", self._directory(path), timeout_seconds=None))
         return found["bytes"], found["count"]
 
     def free_bytes(self) -> int:

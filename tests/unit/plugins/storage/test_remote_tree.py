@@ -22,6 +22,7 @@ class Server:
     def __init__(self):
         self.now = 100.0
         self.entries = {}
+        self.with_files = set()
         self.listings = 0
         self.listing_seconds = 0.0
         self.during_listing = lambda: None
@@ -32,6 +33,9 @@ class Server:
         self.during_listing()
         self.now += self.listing_seconds
         return entries
+
+    def has_files(self, path):
+        return path in self.with_files
 
     def version(self, path):
         entry = self.entries.get(path)
@@ -93,6 +97,15 @@ def test_listing_keeps_what_the_server_cannot_have(tree):
     tree.attach(File(writers=1), tree.root, "open")
     tree.attach(File(), tree.root, "deleted")
     assert set(tree.children(tree.root)) == {"has unsent", "empty", "open"}
+
+
+def test_removed_directory_that_s3_still_lists_is_hidden_until_it_has_files(server, tree):
+    server.is_bucket = True
+    server.entries = {"part": DIRECTORY}
+    tree.detach(tree.find(tree.root, "part"))
+    assert tree.children(tree.root, fresh=True) == {}
+    server.with_files = {"part"}
+    assert list(tree.children(tree.root, fresh=True)) == ["part"]
 
 
 def test_file_that_became_a_directory_gets_a_new_inode(server, tree):

@@ -50,6 +50,7 @@ class Directory(Inode):
     - `changed_names`: what this node has changed since the running listing started, which may be older.
     - `users`: the requests to the server that name a path at or below it. It is not renamed while there are any.
     - `is_only_here`: it is empty, so S3 does not have it.
+    - `removed`: the directories that this node has removed from it on S3, where some services keep listing them.
     """
 
     children: dict[str, "Directory | File"] = field(default_factory=dict)
@@ -60,6 +61,7 @@ class Directory(Inode):
     users: int = 0
     is_moving: bool = False
     is_only_here: bool = False
+    removed: frozenset[str] = frozenset()
 
 
 @dataclass(slots=True, eq=False)

@@ -29,6 +29,13 @@ FLAGS = (
     "--rc-job-expire-duration=1s",  # a job keeps its result in memory, such as a listing
     "--max-stats-groups=16",
 )
+_OVERWRITE = ("--header=Overwrite: T",)
+"""rclone 1.60 asks a WebDAV server not to replace a file in a move, and later versions ask it to."""
+FLAGS_OF_SCHEMES = {
+    "webdav": _OVERWRITE,
+    "webdavs": _OVERWRITE,
+    "s3": ("--low-level-retries=3",),  # they multiply with the SDK's, so the default takes many minutes to fail
+}
 COMMAND_SECONDS = 3600
 _PORT = re.compile(rb"Serving remote control on \W?http://127\.0\.0\.1:(\d+)")
 _FULL = re.compile(r"no space left|insufficient storage|quota ?exceeded|exceeded.*quota|storage ?full", re.IGNORECASE)
@@ -143,11 +150,9 @@ def _environment(settings: Settings) -> dict[str, str]:
 
 def _start(settings: Settings) -> _Endpoint:
     password = os.urandom(24).hex()
-    # rclone 1.60 asks a WebDAV server not to replace a file in a move, and later versions ask it to.
-    overwrite = ["--header=Overwrite: T"] if settings.scheme.startswith("webdav") else []
     try:
         process = subprocess.Popen(  # noqa: S603 - no shell
-            [settings.program, "rcd", *FLAGS, *overwrite],
+            [settings.program, "rcd", *FLAGS, *FLAGS_OF_SCHEMES.get(settings.scheme, ())],
             stderr=subprocess.PIPE,
             env={**_environment(settings), "RCLONE_RC_PASS": password},
             preexec_fn=kernel.die_with_parent,  # noqa: PLW1509 - it takes no lock

@@ -79,6 +79,14 @@ class Server:
             exact.setdefault(name, Entry(line.endswith("/"), 0, None))
         return exact
 
+    def has_files(self, path: str) -> bool:
+        """Return whether there is a file below a directory."""
+        options = '{"noMimeType": true, "noModTime": true, "filesOnly": true, "recurse": true}'
+        try:
+            return bool(self._call("operations/list", remote=_remote(path), opt=options)["list"])
+        except FileNotFoundError:
+            return False
+
     def version(self, path: str) -> Version | None:
         """Return a file's version, or None if there is no such file."""
         options = '{"noMimeType": true, "filesOnly": true}'

@@ -108,7 +108,10 @@ class Tree:
             del parent.children[inode.name]
             _note_change(parent, inode.name)
             parent.mtime_ns = time.time_ns()
-            parent.is_only_here = not parent.children and self._server.is_bucket
+            if self._server.is_bucket:
+                parent.is_only_here = not parent.children
+                if isinstance(inode, Directory):
+                    parent.removed |= {inode.name}
 
     def note_stored(self, file: File) -> None:
         """Record that the server has just got a file, and with it every directory above."""
@@ -202,7 +205,7 @@ class Tree:
 
     def _list(self, directory: Directory, path: str) -> dict[str, Entry]:
         try:
-            return self._server.list(path)
+            entries = self._server.list(path)
         except FileNotFoundError:
             if directory is self.root:  # a volume whose directory is lost must not look empty
                 raise OSError(errno.EIO, "the server lacks the volume's directory") from None
@@ -211,6 +214,14 @@ class Tree:
             with self._mutex:
                 _unlist(directory)
             raise OSError(errno.ESTALE, "another node has deleted it") from None
+        for name in directory.removed:
+            is_directory = name in entries and entries[name].is_directory
+            if is_directory and not self._server.has_files(join(path, name)):
+                del entries[name]
+            else:
+                with self._mutex:
+                    directory.removed -= {name}
+        return entries
 
 
 def cache_seconds(listing_seconds: float, entries: int) -> float:

@@ -69,7 +69,9 @@ class RcloneService:
     def call(self, method: str, *arguments: Any) -> Any:
         """Call a method of `Layout`."""
         with self._files() as files:
-            return getattr(Layout(files, self.share.id, self.share.owner), method)(*arguments)
+            is_bucket = self.share.address.scheme == "s3"
+            layout = Layout(files, self.share.id, self.share.owner, keeps_empty_directories=not is_bucket)
+            return getattr(layout, method)(*arguments)
 
     def usage(self, staging: Staging) -> VolumeUsage:
         """Measure a volume from listings alone. Through its mount, S3 would get a request for each file."""

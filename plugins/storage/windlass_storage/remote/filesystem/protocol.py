@@ -6,7 +6,9 @@ import socket
 import stat
 import struct
 import subprocess
+import sys
 import threading
+import time
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,6 +24,7 @@ VALID_SECONDS = 1
 """How long the kernel caches a name and its attributes."""
 MAX_THREADS = 64
 MOUNT_SECONDS = 30
+MAX_LOG_BYTES = 1 << 20
 
 ATOMIC_O_TRUNC = 1 << 3
 BIG_WRITES = 1 << 5
@@ -135,8 +138,10 @@ class Session:
             body = handler(inode, caller, request[IN_HEADER.size :])
         except OSError as error:
             code = error.errno or errno.EIO
+            if code == errno.EIO:  # the program gets only that number
+                _log(f"{handler.__name__.lstrip('_')}: {error}")
         except Exception:  # noqa: BLE001 - without a response, the program would wait for ever
-            traceback.print_exc()
+            _log(traceback.format_exc())
             code = errno.EIO
         if body is not None:
             with suppress(OSError):  # the request was aborted
@@ -263,6 +268,14 @@ class Session:
     def _releasedir(self, _inode: int, _caller: int, body: memoryview) -> bytes:
         self._operations.release_directory(_handle(body))
         return b""
+
+
+def _log(message: str) -> None:
+    """Write to standard error, which is a file that only this process keeps short."""
+    with suppress(OSError):
+        if os.fstat(sys.stderr.fileno()).st_size > MAX_LOG_BYTES:
+            os.ftruncate(sys.stderr.fileno(), 0)
+        sys.stderr.write(f"{time.strftime('%Y-%m-%dT%H:%M:%S%z')} {message}\n")
 
 
 def _name(body: memoryview) -> str:

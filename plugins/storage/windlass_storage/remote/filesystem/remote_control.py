@@ -46,7 +46,6 @@ _UNSPECIFIC = re.compile(r"405 Method Not Allowed|\"Failure\" \(SSH_FX_FAILURE\)
 class Settings(NamedTuple):
     """How to reach a volume. `environment` defines rclone's remote `share`, and `root` is the volume's path on it.
 
-    `root` ends with a slash, so that rclone does not ask S3 whether it is a file: SeaweedFS says so of a directory.
     `revision` changes with the credentials, some of which are in files.
     """
 
@@ -55,6 +54,15 @@ class Settings(NamedTuple):
     root: str
     scheme: str
     revision: str
+
+    def directory(self, path: str = "") -> str:
+        """Return rclone's name for the volume's directory, or for one below it.
+
+        Without a slash, rclone asks S3 whether it is a file, as SeaweedFS says of a versioned bucket's directories.
+        With one, SFTP takes a directory for the file of the same name in it.
+        """
+        name = f"{self.root}/{path}" if path else self.root
+        return f"{name}/" if self.scheme == "s3" else name
 
 
 class _Endpoint(NamedTuple):
@@ -144,7 +152,7 @@ class RemoteControl:
 
 
 def _environment(settings: Settings) -> dict[str, str]:
-    alias = {"RCLONE_CONFIG_VOLUME_TYPE": "alias", "RCLONE_CONFIG_VOLUME_REMOTE": settings.root}
+    alias = {"RCLONE_CONFIG_VOLUME_TYPE": "alias", "RCLONE_CONFIG_VOLUME_REMOTE": settings.directory()}
     return {**settings.environment, **alias}
 
 

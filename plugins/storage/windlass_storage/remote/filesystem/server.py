@@ -3,6 +3,7 @@
 import errno
 import os
 import re
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -15,6 +16,8 @@ from windlass_storage.remote.worker.layout import DATA
 UPLOADS = "uploads"
 """The directory beside the volume's data in which a file's next version is until it is complete."""
 UNLIMITED_BYTES = 1 << 50
+S3_PAUSES_SECONDS = (1.0, 3.0)
+"""S3 rejects requests for a moment when it throttles, and rclone's few retries of an upload follow at once."""
 _TIME = re.compile(r"(?P<seconds>[^.Z+]+:\d\d:\d\d)(?:\.(?P<fraction>\d+))?(?P<zone>.+)")
 _REPLACES = '{"NoCheckDest": true}'
 """Otherwise rclone skips a file of the same size and time, and deletes the target of a move first."""
@@ -121,7 +124,7 @@ class Server:
         """Delete what an earlier process of this mount has uploaded in part."""
         if not self.is_bucket:
             with suppress(FileNotFoundError):
-                self._call("operations/delete", fs=REMOTE + self._uploads)
+                self._call("operations/delete", fs=self._control.settings.directory(self._uploads))
 
     def move_file(self, path: str, new_path: str) -> None:
         """Rename a file, and replace any file at the new path."""
@@ -131,9 +134,8 @@ class Server:
 
     def move_directory(self, path: str, new_path: str) -> None:
         """Rename a directory to a path that does not exist. S3 moves its files one by one."""
-        # Not through the alias, which would drop the slash. See `Settings`.
-        root = self._control.settings.root
-        source, target = f"{root}{_remote(path)}/", f"{root}{_remote(new_path)}/"
+        settings = self._control.settings
+        source, target = settings.directory(_remote(path)), settings.directory(_remote(new_path))
         # In a group of its own, because rclone keeps the source directories if its group ever had an error.
         options = {"createEmptySrcDirs": "true", "deleteEmptySrcDirs": "true", "_config": '{"IgnoreTimes": true}'}
         self._control.call("sync/move", srcFs=source, dstFs=target, **options)
@@ -175,6 +177,15 @@ class Server:
 
     def _upload(self, local: str, remote: str) -> None:
         directory, name = os.path.split(local)
+        for pause in S3_PAUSES_SECONDS if self.is_bucket else ():
+            try:
+                self._transfer("copyfile", directory, name, REMOTE, remote)
+            except OSError as error:
+                if error.errno != errno.EIO:
+                    raise
+                time.sleep(pause)
+            else:
+                return
         self._transfer("copyfile", directory, name, REMOTE, remote)
 
     def _move(self, remote: str, path: str, on_deleted: Callable[[], None]) -> None:

@@ -81,7 +81,7 @@ class Daemon:
         settings = {
             "program": require_rclone(),
             "environment": environment() | remote_environment(self.directory, address, secret),
-            "root": remote_path(address, f"{path}/"),
+            "root": remote_path(address, path),
             "scheme": address.scheme,
             "revision": os.urandom(8).hex(),
         }
@@ -105,7 +105,8 @@ class Daemon:
         Path(spool.directory).mkdir(exist_ok=True)
         Path(target).mkdir(mode=0o750, parents=True, exist_ok=True)
         (self.directory / "pid").unlink(missing_ok=True)
-        with (self.directory / "lock").open("ab") as lock, (self.directory / "log").open("wb") as log:
+        (self.directory / "log").unlink(missing_ok=True)
+        with (self.directory / "lock").open("ab") as lock, (self.directory / "log").open("ab") as log:
             fcntl.flock(lock, fcntl.LOCK_EX)
             process = subprocess.Popen(  # noqa: S603 - the command is constant
                 FILE_SYSTEM,

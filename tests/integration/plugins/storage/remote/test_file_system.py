@@ -98,11 +98,11 @@ def test_rename_replaces_a_file_that_a_reader_keeps(place):
 
 
 def test_directory_replaces_only_an_empty_one(place):
-    place.shell("mkdir source full empty; echo 1 >source/one; echo 2 >full/two")
+    place.shell("mkdir source full empty; echo 1 >source/source; echo 2 >full/two")
     with pytest.raises(OSError, match="not empty"):
         (place / "source").rename(place / "full")
     (place / "source").rename(place / "empty")
-    assert place.stored() == {"empty/one": b"1\n", "full/two": b"2\n"}
+    assert place.stored() == {"empty/source": b"1\n", "full/two": b"2\n"}
 
 
 def test_deleted_open_file_works_and_is_never_uploaded(place):

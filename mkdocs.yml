@@ -115,4 +115,5 @@ nav:
           - decisions/0023-history-beside-the-store.md
           - decisions/0024-wireguard.md
           - decisions/0025-forked-servers.md
+          - decisions/0026-remote-file-system.md
       - reference/limits.md

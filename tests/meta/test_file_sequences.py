@@ -53,8 +53,8 @@ def test_a_seed_reaches_every_operation():
 
 def test_seeds_reach_every_event_with_every_fault():
     reached = {name for seed in range(0, 2000, 10) for name in generate(seed)}
-    expected = {f"{fault}+{event}" for fault in FAULTS for event in EVENTS if event != "conflict"}
-    assert reached == expected | {"full+conflict"}
+    expected = {f"{fault}+{event}" for fault in FAULTS for event in EVENTS if event != "nothing"}
+    assert reached == expected
 
 
 def test_the_seeds_of_a_batch_share_their_episodes():

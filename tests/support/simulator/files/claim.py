@@ -9,13 +9,12 @@ from pathlib import Path
 from tests.support.pods import pod_manifest
 from tests.support.simulator.clients import by_name, expect, get, request, retry
 from tests.support.simulator.files import program
-from tests.support.simulator.files.cluster import CLASS, NODES
+from tests.support.simulator.files.cluster import CLAIMS, CLASS, NODES
 from tests.support.simulator.files.servers import Directory
 from tests.support.sites import shell
 from windlass.objects import is_being_deleted, is_condition_true
 from windlass_kinds.objects.volumes import unsent_writes
 
-CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
 STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
 BACKUPS = "/apis/backup.windlass.dev/v1/namespaces/default/volumebackups"
 OPERATION_SECONDS = 240
@@ -78,9 +77,11 @@ class Claim:
     # Pods
 
     def expect_pods(self):
-        pods = by_name(self._first, f"/api/v1/namespaces/default/pods?labelSelector=claim={self.name}")
-        expect(len(pods) == len(NODES), f"{self.name} has the pods {list(pods)}")
-        for name, pod in pods.items():
+        pods = self._cluster.pods.by_name(self._first)
+        for node in NODES:
+            name = f"{self.name}-{node}-0"
+            pod = pods.get(name)
+            expect(pod, f"{name} does not exist")
             expect(not is_being_deleted(pod), f"{name} is being deleted")
             expect(is_condition_true(pod["status"].get("conditions"), "Ready"), f"{name} is not ready")
         for node in NODES:  # the status may be from before a power failure
@@ -143,7 +144,7 @@ class Claim:
     # Reports
 
     def reports(self):
-        return unsent_writes(retry(get, self._first, f"{CLAIMS}/{self.name}"))
+        return unsent_writes(retry(self._cluster.claims.by_name, self._first)[self.name])
 
     def set_aside(self):
         """Return by node the directories that the reports tell an administrator to delete."""

@@ -1,13 +1,17 @@
 """Two simulated machines with a storage server, a shared directory and a backup repository."""
 
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from tests.support.simulator import changes, invariants
-from tests.support.simulator.clients import retry
+from tests.support.simulator.clients import request, retry
+from tests.support.simulator.files.listings import SharedListing
 from tests.support.simulator.files.servers import SERVERS, Directory, small_disk
+from tests.support.simulator.recovery import REPOSITORY
 from tests.support.simulator.world import World, simulated_world
 
+CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
+PODS = "/api/v1/namespaces/default/pods"
 NODES = ("first", "worker")
 CLASS = "files"
 CLASSES = (CLASS, "same-server", "directory")
@@ -19,6 +23,8 @@ class Cluster:
     world: World
     server: object
     directory: Directory
+    pods: SharedListing = field(default_factory=lambda: SharedListing(PODS))
+    claims: SharedListing = field(default_factory=lambda: SharedListing(CLAIMS))
 
     def storage_of(self, storage_class):
         return self.directory if storage_class == "directory" else self.server
@@ -51,6 +57,7 @@ def _start(cluster):
     first.windlass("storage", "add", "directory", cluster.directory.root)
     settings = (f"--password-file={world.password}", "--keep=last=100,manual=100")
     first.windlass("volumes", "repository", "add", "main", world.repository, *settings)
+    request(first, "PATCH", REPOSITORY, {"spec": {"includeCluster": False}})  # which is not the subject, and is costly
     for machine in world.machines.values():
         machine.sync()
 

@@ -11,7 +11,7 @@ from functools import partial
 from random import Random
 
 from tests.support.simulator.clients import by_name, expect, get, retry
-from tests.support.simulator.files.cluster import NODES
+from tests.support.simulator.files.cluster import NODES, PODS
 from tests.support.simulator.files.sequence import Sequence
 from tests.support.simulator.files.servers import hanging
 from windlass.objects import is_condition_true
@@ -51,6 +51,7 @@ class Episode:
         each(lambda sequence: sequence.note(f"the server is {self.fault}"))
         if self.fault == "full":
             each(lambda sequence: sequence.operate(FAULTY_OPERATIONS, must_succeed=False))
+            each(lambda sequence: sequence.write_newer_data(*NODES, share=0.2))
             each(Sequence.check_reported)
         elif self.fault == "hanging":
             for node in NODES:
@@ -60,12 +61,6 @@ class Episode:
     def end_fault(self):
         self._fault_stack.close()
         self.batch.each(lambda sequence: sequence.note("the server is healthy"))
-
-
-def conflict(episode):
-    """Both nodes change the same files, of which a full server takes few."""
-    if episode.fault == "full":
-        episode.batch.each(lambda sequence: sequence.write_newer_data(*NODES))
 
 
 def power_failure(episode, node, *, is_cache_written=False, is_fenced=False):
@@ -83,7 +78,7 @@ def power_failure(episode, node, *, is_cache_written=False, is_fenced=False):
         retry(_expect_not_ready, episode.first, node)
         episode.first.windlass("fence", node, "--yes")
         retry(_expect_no_pods, episode.first, node)
-    each(lambda sequence: sequence.write_newer_data(survivor, node))
+    each(lambda sequence: sequence.write_newer_data(survivor, node, share=0.6))
     each(lambda sequence: sequence.operate(FAULTY_OPERATIONS, [survivor], must_succeed=False))
     machine.power_on()
     machine.windlass("up")
@@ -98,7 +93,7 @@ def _expect_not_ready(machine, node):
 
 
 def _expect_no_pods(machine, node):
-    pods = by_name(machine, f"/api/v1/namespaces/default/pods?fieldSelector=spec.nodeName={node}")
+    pods = by_name(machine, f"{PODS}?fieldSelector=spec.nodeName={node}")
     expect(not pods, f"{node} still has the pods {list(pods)}")
 
 
@@ -135,7 +130,7 @@ def _copy(episode, command, *, stops_pods):
 
 
 EVENTS = {
-    "conflict": conflict,
+    "nothing": lambda _episode: None,
     "fence": partial(power_failure, node="worker", is_cache_written=True, is_fenced=True),
     "backup": partial(_copy, command=Sequence.back_up, stops_pods=False),
     "move": partial(_copy, command=Sequence.move, stops_pods=True),
@@ -148,12 +143,13 @@ EVENTS = {
 
 def generate(seed):
     """Return the episodes of a seed's batch. The move is the last, because it can take a claim off the server."""
-    random = Random(seed // SEEDS_PER_BATCH)
+    number = seed // SEEDS_PER_BATCH
+    random = Random(number)
     power = random.choice(["power-failure", "late-power-failure"])
-    events = ["conflict", "fence", "backup", f"drain:{random.choice(NODES)}", f"{power}:{random.choice(NODES)}"]
+    events = ["fence", "backup", f"drain:{random.choice(NODES)}", f"{power}:{random.choice(NODES)}"]
+    del events[number % len(events)]  # any two consecutive batches have them all
     random.shuffle(events)
     events.append("move")
-    faults = ["healthy", "full", "full", "hanging", "hanging"]
+    faults = ["full", "full", "hanging", random.choice(["healthy", "healthy", "hanging"])]
     random.shuffle(faults)
-    faults.insert(events.index("conflict"), "full")
     return [f"{fault}+{event}" for fault, event in zip(faults, events, strict=True)]

@@ -84,11 +84,11 @@ class Sequence:
         if operation and self._random.random() < 0.8:
             self._perform(operation, must_succeed=True)
 
-    def write_newer_data(self, node, other):
-        """Change some of the files that the other node has not uploaded."""
+    def write_newer_data(self, node, other, share):
+        """Change a share of the files that the other node has not uploaded."""
         for path in self.model.unsent(other):
             is_open = self.model.handles.get(other) == path
-            if not is_open and path not in self.model.frozen and self._random.random() < 0.6:
+            if not is_open and path not in self.model.frozen and self._random.random() < share:
                 self._may_set_aside |= {node, other}
                 self._perform(self._generator.conflict(node, path), must_succeed=False)
 
@@ -191,11 +191,11 @@ class Sequence:
         within(CATCH_UP_SECONDS, self._expect_pods)
         self._close_files()
         within(CATCH_UP_SECONDS, self._expect_caught_up)
+        within(STALE_SECONDS, self._expect_pods_agree)
         directories = self.claim.directories()
         if directories is not None and not self.model.has_errors and self._cluster.server.keeps_empty_directories:
             assert directories == self.model.directories, f"the server has the directories {sorted(directories)}"
         files = self.claim.files()
-        within(STALE_SECONDS, lambda: self._expect_pods_see(files))
         self.check_copy(files, "the recovery")
         self.model.settle(files, directories)
         self._may_set_aside.clear()
@@ -246,7 +246,9 @@ class Sequence:
             self.model.set_aside(node)
             machine.run("rm", "-r", *remaining)
 
-    def _expect_pods_see(self, files):
+    def _expect_pods_agree(self):
+        """This also waits for a file that a node has not yet reported, since its pod sees that version."""
+        files = self.claim.files()
         for node in NODES:
             response = self.claim.call(node, kind="read_all")
             expect("value" in response, f"the pod on {node} cannot read the volume: {response}")

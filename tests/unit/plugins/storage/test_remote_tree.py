@@ -27,6 +27,10 @@ class Server:
         self.listing_seconds = 0.0
         self.during_listing = lambda: None
 
+    def tick(self):
+        self.now += 0.001
+        return self.now
+
     def list(self, _path):
         self.listings += 1
         entries = dict(self.entries)
@@ -45,7 +49,7 @@ class Server:
 @pytest.fixture
 def server(monkeypatch):
     created = Server()
-    monkeypatch.setattr(tree_module, "time", SimpleNamespace(monotonic=lambda: created.now, time_ns=lambda: 0))
+    monkeypatch.setattr(tree_module, "time", SimpleNamespace(monotonic=created.tick, time_ns=lambda: 0))
     return created
 
 
@@ -74,12 +78,20 @@ def test_new_file_in_a_slow_directory_is_found_and_listed(server, tree):
     assert "listed" in tree.children(tree.root)
 
 
+@pytest.mark.parametrize("entry", [FILE, DIRECTORY])
+def test_name_that_another_node_has_just_created_is_found(server, tree, entry):
+    assert tree.find(tree.root, "new") is None
+    assert server.listings == 1
+    server.entries["new"] = entry
+    assert tree.find(tree.root, "new") is not None
+
+
 def test_hang_does_not_prolong_a_small_listing(server, tree):
     server.listing_seconds = 60.0
     tree.children(tree.root)
     server.entries["new"] = DIRECTORY
     server.now += 3
-    assert tree.find(tree.root, "new") is not None
+    assert "new" in tree.children(tree.root)
 
 
 def test_listing_does_not_undo_what_this_node_did_meanwhile(server, tree):
@@ -106,6 +118,15 @@ def test_removed_directory_that_s3_still_lists_is_hidden_until_it_has_files(serv
     assert tree.children(tree.root, fresh=True) == {}
     server.with_files = {"part"}
     assert list(tree.children(tree.root, fresh=True)) == ["part"]
+
+
+def test_directory_that_is_created_again_on_s3_is_empty(server, tree):
+    server.is_bucket = True
+    server.entries = {"part": DIRECTORY}
+    tree.detach(tree.find(tree.root, "part"))
+    again = Directory(is_only_here=True)
+    tree.attach(again, tree.root, "part")
+    assert tree.children(again) == {}
 
 
 def test_file_that_became_a_directory_gets_a_new_inode(server, tree):

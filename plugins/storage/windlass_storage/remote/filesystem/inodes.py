@@ -51,10 +51,12 @@ class Directory(Inode):
     - `users`: the requests to the server that name a path at or below it. It is not renamed while there are any.
     - `is_only_here`: it is empty, so S3 does not have it.
     - `removed`: the directories that this node has removed from it on S3, where some services keep listing them.
+    - `has_ghosts_until`: it has the path of such a directory, so the same goes for the directories below it.
     """
 
     children: dict[str, "Directory | File"] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
+    listing_began: float = 0.0
     listed_at: float = 0.0
     valid_until: float = 0.0
     changed_names: set[str] | None = None
@@ -62,6 +64,7 @@ class Directory(Inode):
     is_moving: bool = False
     is_only_here: bool = False
     removed: frozenset[str] = frozenset()
+    has_ghosts_until: float = 0.0
 
 
 @dataclass(slots=True, eq=False)

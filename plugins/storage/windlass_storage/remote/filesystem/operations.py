@@ -122,9 +122,7 @@ class Operations:
         """Create a file and open it. The server gets it when it is closed."""
         directory = self._directory(parent)
         self._check_name(name)
-        if flags & os.O_EXCL or not flags & os.O_TRUNC:  # another node may have created it since the listing
-            self._tree.discover(directory, name)
-        if name in directory.children:
+        if name in directory.children:  # since the kernel's lookup
             # After ESTALE, the kernel looks the name up again, and opens that file.
             raise OSError(errno.EEXIST if flags & os.O_EXCL else errno.ESTALE, "another node has created it")
         file = File()

@@ -4,7 +4,6 @@ A file's lock is taken first, then `using` or `moving`, then the tree's mutex, w
 """
 
 import errno
-import math
 import threading
 import time
 from collections.abc import Iterator
@@ -14,7 +13,10 @@ from windlass_storage.remote.filesystem.inodes import ROOT, Directory, File
 from windlass_storage.remote.filesystem.server import Entry, Server, Version
 
 CACHE_SECONDS = 2.0
-"""How long another node's changes stay unseen, except by `open`."""
+"""How long listings and attributes lack another node's changes."""
+SMALL_DIRECTORY_ENTRIES = 100
+GHOST_SECONDS = 600.0
+"""SeaweedFS lists a directory for a minute or so after its last file was deleted."""
 CACHE_PER_LISTING_SECOND = 10
 CACHE_PER_ENTRY_SECONDS = 0.05
 """Lookups use a listing for longer if it was both slow and large, or each file that is opened would repeat it."""
@@ -94,6 +96,8 @@ class Tree:
             replaced = parent.children.get(name)
             if replaced is not None:
                 replaced.parent = None
+            if isinstance(inode, Directory) and name in parent.removed:
+                inode.has_ghosts_until = time.monotonic() + GHOST_SECONDS
             _insert(inode, parent, name)
             _note_change(parent, name)
             parent.mtime_ns = time.time_ns()
@@ -140,22 +144,28 @@ class Tree:
 
     def children(self, directory: Directory, *, fresh: bool = False) -> dict[str, Directory | File]:
         """Return a copy of a directory's entries. Lists it on the server, unless a recent listing will do."""
-        self._list_if_outdated(directory, max_age_seconds=0.0 if fresh else CACHE_SECONDS)
+        now = time.monotonic()
+        is_recent = not fresh and now < directory.listed_at + CACHE_SECONDS
+        self._list_if_outdated(directory, since=0.0 if is_recent else now)
         with self._mutex:
             return dict(directory.children)
 
     def find(self, directory: Directory, name: str) -> Directory | File | None:
-        """Return an entry with recent attributes, or None. May call the server."""
+        """Return an entry with recent attributes, or None. Only the server can say that a file does not exist."""
+        called = time.monotonic()
         self._list_if_outdated(directory)
+        if name not in directory.children and directory.listing_began < called:
+            if len(directory.children) <= SMALL_DIRECTORY_ENTRIES:  # a listing also finds a new directory
+                self._list_if_outdated(directory, since=called)
+            else:
+                self._discover(directory, name)
         child = directory.children.get(name)
         if isinstance(child, File):
             self.refresh_if_outdated(child)
-        elif child is None and time.monotonic() > directory.listed_at + CACHE_SECONDS:
-            self.discover(directory, name)  # a slow listing is kept for long
         return directory.children.get(name)
 
-    def discover(self, directory: Directory, name: str) -> None:
-        """Add a file that the server has under a name that the listing lacks. Calls the server."""
+    def _discover(self, directory: Directory, name: str) -> None:
+        """Add a file that the server has under a name that the listing lacks."""
         with self.using(directory) as path:
             version = self._server.version(join(path, name))
         with self._mutex:
@@ -187,15 +197,17 @@ class Tree:
                 return False
             return _update(file, version, time.monotonic() + CACHE_SECONDS)
 
-    def _list_if_outdated(self, directory: Directory, max_age_seconds: float = math.inf) -> None:
+    def _list_if_outdated(self, directory: Directory, since: float = 0.0) -> None:
+        """List a directory, unless it has a valid listing that began after the time `since`."""
         with self.using(directory) as path, directory.lock:
             started = time.monotonic()
-            if started < min(directory.valid_until, directory.listed_at + max_age_seconds):
+            if started < directory.valid_until and since < directory.listing_began:
                 return
             directory.changed_names = set()
             try:
                 entries = self._list(directory, path)
                 with self._mutex:
+                    directory.listing_began = started
                     directory.listed_at = time.monotonic()
                     seconds = cache_seconds(directory.listed_at - started, len(entries))
                     directory.valid_until = directory.listed_at + seconds
@@ -214,14 +226,20 @@ class Tree:
             with self._mutex:
                 _unlist(directory)
             raise OSError(errno.ESTALE, "another node has deleted it") from None
-        for name in directory.removed:
-            is_directory = name in entries and entries[name].is_directory
-            if is_directory and not self._server.has_files(join(path, name)):
-                del entries[name]
-            else:
-                with self._mutex:
-                    directory.removed -= {name}
-        return entries
+        ghosts = self._ghosts(directory, path, entries)
+        return {name: entry for name, entry in entries.items() if name not in ghosts}
+
+    def _ghosts(self, directory: Directory, path: str, entries: dict[str, Entry]) -> set[str]:
+        """Return the directories in a listing of S3 that this node has removed, or whose parent it has."""
+        removed = directory.removed
+        suspects = set(removed)
+        if any(time.monotonic() < above.has_ghosts_until for above in _directories(directory)):
+            suspects |= entries.keys() - directory.children.keys()
+        listed = {name for name in suspects if name in entries and entries[name].is_directory}
+        ghosts = {name for name in listed if not self._server.has_files(join(path, name))}
+        with self._mutex:
+            directory.removed -= removed - ghosts
+        return ghosts
 
 
 def cache_seconds(listing_seconds: float, entries: int) -> float:

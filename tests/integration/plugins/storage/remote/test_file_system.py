@@ -164,13 +164,14 @@ def test_open_sees_what_another_node_has_closed(place):
         other.read_bytes()
 
 
-def test_creation_finds_a_file_that_the_listing_lacks(place):
+def test_open_finds_a_file_that_the_listing_lacks(place):
     other = place.on_second("lock")
     assert not other.exists()
     (place / "lock").write_bytes(b"first")
     with pytest.raises(FileExistsError):
         other.open("x")
     (place / "log").write_bytes(b"first")
+    assert place.on_second("log").read_bytes() == b"first"
     append(place.on_second("log"), b" second")
     assert place.stored() == {"lock": b"first", "log": b"first second"}
 

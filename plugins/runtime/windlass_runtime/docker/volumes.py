@@ -31,7 +31,8 @@ async def fill_volumes(scratch: Scratch, config: ContainerConfig, state_dir: Pat
         empty = [mount for mount in wanted if await asyncio.to_thread(is_unfilled, mount.host_path)]
         direct = []
         for mount in empty:
-            if state_dir and await asyncio.to_thread(_needs_copy, mount.host_path):
+            needs_copy = await asyncio.to_thread(_needs_copy, mount.host_path)
+            if needs_copy and state_dir is not None:
                 await _fill_through_copy(scratch, config.image, mount, state_dir)
             else:
                 direct.append(_as_volume(mount))

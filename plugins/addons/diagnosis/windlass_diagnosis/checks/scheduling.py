@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
-from windlass.objects import find_condition, labels_of
+from windlass.objects import annotations_of, find_condition, labels_of
 from windlass_diagnosis.checks.capacity import insufficient
 from windlass_diagnosis.checks.claims import has_lost_volume
 from windlass_diagnosis.checks.device_claims import device_problem, may_be_incidental, split_reasons
@@ -15,7 +15,7 @@ from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_diagnosis.wording import did_you_mean, duration, labels_text, listed
 from windlass_kinds.objects.pods import pod_requests
-from windlass_kinds.objects.volumes import claims_of, is_bound
+from windlass_kinds.objects.volumes import SELECTED_NODE, claims_of, is_bound
 
 ATTEMPT_SECONDS = 5.0
 """A first attempt may fail because a claim or a node from the same manifest is not there yet."""
@@ -24,6 +24,7 @@ BACKLOG_SECONDS = 120.0
 """How long the default scheduler may take to get to a pod."""
 _INSUFFICIENT = re.compile(r"Insufficient ([\w./-]*\w)")
 _TAINT = re.compile(r"untolerated taint \{([^:}]+):")
+_NO_VOLUME = "didn't find available persistent volumes to bind"
 _NODE_NOT_READY = re.compile(r"node\.kubernetes\.io/(not-ready|unreachable|network-unavailable)|no nodes|0/0 nodes")
 
 
@@ -60,9 +61,21 @@ async def _rule_problems(pod: Obj, message: str, evidence: Sequence[str], cluste
         return [await insufficient(pod, name, evidence, cluster) for name in dict.fromkeys(names)]
     if _NODE_NOT_READY.search(message) and cluster.age(pod) < NODE_START_SECONDS:
         return []
-    if "node affinity/selector" in message and pod["spec"].get("nodeSelector") and not _is_full(message):
+    if _NO_VOLUME in message and await _is_provisioning(pod, cluster):
+        return []
+    is_rejected_later = _is_full(message) or _NO_VOLUME in message
+    if "node affinity/selector" in message and pod["spec"].get("nodeSelector") and not is_rejected_later:
         return [await _no_matching_node(pod, evidence, cluster)]
     return [_rejected(pod, message, evidence)]
+
+
+async def _is_provisioning(pod: Obj, cluster: ClusterReader) -> bool:
+    """Return whether a node is creating a claim's volume for another pod. The check of claims reports a failure."""
+    for name, _ in claims_of(pod):
+        claim = await cluster.get(PERSISTENTVOLUMECLAIMS, name, pod["metadata"]["namespace"])
+        if claim is not None and not is_bound(claim) and SELECTED_NODE in annotations_of(claim):
+            return True
+    return False
 
 
 def _selecting(owners: Sequence[Obj]) -> Obj:

@@ -237,8 +237,7 @@ def test_the_previous_release_has_the_data_of_both_periods(cluster):
     for name in ("finished", "running", "new"):
         assert [cluster.runs[name], "Succeeded"] in [line.split()[:2] for line in listed.splitlines()]
     check_run(cluster, "ann", "forgotten")
-    as_user(cluster, "ann", f"runs fetch {cluster.runs['unfetched']} --output ~/volume")
-    assert cluster.server("find volume/files -name unfetched -exec cat {} +") == "result of unfetched\n"
+    check_run(cluster, "ann", "unfetched")
 
 
 def test_the_previous_release_deploys_the_project_on_its_data(cluster):

@@ -99,9 +99,15 @@ class Sequence:
             time.sleep(0.5)
             response = self.claim.call(**asdict(operation))
         self._record(operation, response)
-        assert "value" in response or not must_succeed, f"{operation} has failed without a fault: {response}"
+        if must_succeed and not self._is_empty_directory_in_the_way(operation, response):
+            assert "value" in response, f"{operation} has failed without a fault: {response}"
         problems = self.model.differences(self.claim.files(), [State.STORED, State.OPEN])
         assert not problems, f"the server lacks what was acknowledged: {problems}"
+
+    def _is_empty_directory_in_the_way(self, operation, response):
+        """On S3, an empty directory is only on one node, and stays there if the other removes or renames its parent."""
+        is_rejected = operation.kind == "rename" and response.get("error") == "ENOTEMPTY"
+        return is_rejected and not self.claim.storage.keeps_empty_directories
 
     def _record(self, operation, response):
         if "value" not in response:

@@ -129,6 +129,22 @@ def test_directory_that_is_created_again_on_s3_is_empty(server, tree):
     assert tree.children(again) == {}
 
 
+@pytest.mark.parametrize(
+    ("is_bucket", "entry", "with_files", "is_empty"),
+    [
+        (True, DIRECTORY, set(), True),
+        (True, DIRECTORY, {""}, False),
+        (True, FILE, set(), False),
+        (False, DIRECTORY, set(), False),
+    ],
+)
+def test_only_s3_has_directories_that_do_not_count(server, tree, is_bucket, entry, with_files, is_empty):
+    server.is_bucket = is_bucket
+    server.entries = {"name": entry}
+    server.with_files = with_files
+    assert tree.is_empty(tree.root) == is_empty
+
+
 def test_file_that_became_a_directory_gets_a_new_inode(server, tree):
     server.entries = {"name": FILE}
     tree.children(tree.root)

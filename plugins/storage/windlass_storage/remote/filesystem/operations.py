@@ -143,6 +143,8 @@ class Operations:
         file = self._file(number)
         is_repeated = self._reopening.pop(caller, None) is file
         with file.lock:
+            if file.is_set_aside:
+                raise OSError(errno.ESTALE, "its name is that of another node's version now")
             if file.parent is not None and not is_repeated:
                 self._revalidate(file, caller, keeps_content=not flags & os.O_TRUNC)
             if flags & os.O_TRUNC:
@@ -334,7 +336,7 @@ class Operations:
     def _remove_empty(self, directory: Directory | File) -> None:
         if not isinstance(directory, Directory):
             raise OSError(errno.ENOTDIR, "it is a file")
-        if self._tree.children(directory, fresh=True):
+        if not self._tree.is_empty(directory):
             raise OSError(errno.ENOTEMPTY, "it is not empty")
         with self._tree.using(directory) as path:
             self._server.remove_directory(path)

@@ -14,7 +14,7 @@ from windlass_storage.remote.filesystem.remote_control import REMOTE, RemoteCont
 from windlass_storage.remote.worker.layout import DATA
 
 UPLOADS = "uploads"
-"""The directory beside the volume's data in which a file's next version is until it is complete."""
+"""The directory beside the volume's data that has each upload until it is complete."""
 UNLIMITED_BYTES = 1 << 50
 S3_PAUSES_SECONDS = (1.0, 3.0)
 """S3 rejects requests for a moment when it throttles, and rclone's few retries of an upload follow at once."""
@@ -105,19 +105,21 @@ class Server:
         directory, name = os.path.split(local)
         self._transfer("copyfile", REMOTE, _remote(path), directory, name)
 
-    def upload_new(self, local: str, path: str) -> None:
-        """Upload a file that the server lacks."""
-        self._require_no_directory(path)
-        self._upload(local, _remote(path))
-
-    def replace(self, local: str, path: str, on_deleted: Callable[[], None]) -> None:
-        """Upload the next version of a file. `on_deleted` is called if the former one had to be deleted first."""
+    def upload(self, local: str, path: str, *, is_new: bool, on_deleted: Callable[[], None]) -> None:
+        """Upload a file as a whole or not at all. `on_deleted` is called if its former version had to be deleted."""
         if self.is_bucket:
-            self._upload(local, _remote(path))
+            self._put_in_bucket(local, _remote(path))
             return
         # rclone would write in place, and delete the file if that failed.
         temporary = f"{self._uploads}/{os.path.basename(local)}"
-        self._upload(local, temporary)
+        try:
+            self._put(local, temporary)
+        except OSError:
+            if self._is_sftp:  # rclone leaves the partial file open, so it takes space until the connection ends
+                self._control.call("fscache/clear")
+            raise
+        if is_new and self._is_webdav:
+            self._require_no_directory(path)
         self._move(temporary, path, on_deleted)
 
     def remove_leftovers(self) -> None:
@@ -168,34 +170,42 @@ class Server:
     def _is_webdav(self) -> bool:
         return self._control.settings.scheme.startswith("webdav")
 
+    @property
+    def _is_sftp(self) -> bool:
+        return self._control.settings.scheme == "sftp"
+
     def _require_no_directory(self, path: str) -> None:
         """Another node may have created one. WebDAV would replace it, with all its files."""
-        if self._is_webdav:
-            with suppress(FileNotFoundError):
-                self.list(path)
-                raise IsADirectoryError(errno.EISDIR, "the server has a directory of that name")
+        with suppress(FileNotFoundError):
+            self.list(path)
+            raise IsADirectoryError(errno.EISDIR, "the server has a directory of that name")
 
-    def _upload(self, local: str, remote: str) -> None:
+    def _put(self, local: str, remote: str) -> None:
         directory, name = os.path.split(local)
-        for pause in S3_PAUSES_SECONDS if self.is_bucket else ():
+        self._transfer("copyfile", directory, name, REMOTE, remote)
+
+    def _put_in_bucket(self, local: str, remote: str) -> None:
+        for pause in S3_PAUSES_SECONDS:
             try:
-                self._transfer("copyfile", directory, name, REMOTE, remote)
+                self._put(local, remote)
             except OSError as error:
                 if error.errno != errno.EIO:
                     raise
                 time.sleep(pause)
             else:
                 return
-        self._transfer("copyfile", directory, name, REMOTE, remote)
+        self._put(local, remote)
 
     def _move(self, remote: str, path: str, on_deleted: Callable[[], None]) -> None:
         try:
             self._transfer("movefile", REMOTE, remote, REMOTE, _remote(path))
         except OSError as error:
-            # Before version 1.65, rclone uses SFTP's own rename, which replaces no file.
-            is_rejected = self._control.settings.scheme == "sftp" and "SSH_FX_FAILURE" in str(error)
-            if not is_rejected or self.version(path) is None:
+            if not self._is_sftp or "SSH_FX_FAILURE" not in str(error):
                 raise
+            if self.version(path) is None:
+                self._require_no_directory(path)
+                raise
+            # rclone 1.60 uses SFTP's own rename, which replaces no file.
             self.remove_file(path)
             on_deleted()
             self._transfer("movefile", REMOTE, remote, REMOTE, _remote(path))

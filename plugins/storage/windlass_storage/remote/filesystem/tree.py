@@ -150,6 +150,16 @@ class Tree:
         with self._mutex:
             return dict(directory.children)
 
+    def is_empty(self, directory: Directory) -> bool:
+        """Return whether a directory may be removed. On S3, only files count. Calls the server."""
+        children = self.children(directory, fresh=True).values()
+        if not children:
+            return True
+        if not self._server.is_bucket or any(isinstance(child, File) or _has_changes(child) for child in children):
+            return False
+        with self.using(directory) as path:
+            return not self._server.has_files(path)
+
     def find(self, directory: Directory, name: str) -> Directory | File | None:
         """Return an entry with recent attributes, or None. Only the server can say that a file does not exist."""
         called = time.monotonic()

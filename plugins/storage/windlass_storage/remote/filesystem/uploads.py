@@ -163,10 +163,7 @@ class Uploads:
         self._rebase(file, current)
         os.utime(file.descriptor, ns=(file.mtime_ns, file.mtime_ns))
         try:
-            if current is None:
-                self._server.upload_new(file.content, path)
-            else:
-                self._server.replace(file.content, path, lambda: self._rebase(file, None))
+            self._server.upload(file.content, path, is_new=current is None, on_deleted=lambda: self._rebase(file, None))
         except IsADirectoryError:
             self._set_aside(file)
             raise
@@ -275,9 +272,8 @@ def _is_earlier_upload(theirs: str, file: File) -> bool:
     length = os.path.getsize(theirs)
     if not record.is_waiting or not _is_start_of(theirs, file):
         return False
-    is_cut = record.base is None and length > 0  # only a new file is uploaded in place
     was_continued = record.appended_at is not None and length > record.appended_at
-    return length == file.size or is_cut or was_continued
+    return length == file.size or was_continued
 
 
 def _is_start_of(path: str, file: File) -> bool:

@@ -5,9 +5,11 @@ import json
 import os
 import shutil
 import subprocess
+from dataclasses import replace
 
 import pytest
 
+from tests.support.bucket import serving_bucket
 from tests.support.remote_mounts import DATA, Mount, remote_volume
 from tests.support.waiting import wait_until
 from windlass.plugin.hostfs import mounts
@@ -62,6 +64,19 @@ def test_full_server_keeps_the_former_version_and_gets_the_new_one_later(kind, t
         mount.wait_for_uploads()
         assert volume.files() == {"dump": LARGE}
         assert mount.unsent() == UnsentWrites([], "", [], [])
+
+
+@pytest.mark.parametrize("kind", ["webdav", "sftp"])
+def test_new_file_that_does_not_fit_leaves_nothing_on_the_server(kind, tmp_path):
+    with remote_volume(kind, tmp_path) as volume:
+        mount = volume.mount()
+        volume.fill()
+        os.truncate(volume.server.root / "ballast", 63 << 20)
+        write_in_vain(mount / "dump", LARGE * 20)
+        assert volume.files() == {}
+        (mount / "dump").unlink()
+        (mount / "small").write_bytes(LARGE)
+        assert volume.files() == {"small": LARGE}
 
 
 def test_command_gets_the_error_of_its_redirection(volume):
@@ -158,7 +173,7 @@ def test_content_that_a_power_failure_may_have_damaged_is_not_uploaded(volume):
     assert mount.set_aside() == {"file": b"\0\0\0"}
 
 
-@pytest.mark.parametrize(("mode", "arrived"), [("wb", b"whole text"), ("wb", b"whole"), ("ab", b"whole text")])
+@pytest.mark.parametrize(("mode", "arrived"), [("wb", b"whole text"), ("ab", b"whole text"), ("ab", b"whole")])
 def test_upload_that_arrived_despite_its_error_is_no_conflict(volume, mode, arrived):
     mount = volume.mount()
     volume.fill()
@@ -168,6 +183,19 @@ def test_upload_that_arrived_despite_its_error_is_no_conflict(volume, mode, arri
     mount.wait_for_uploads()
     assert volume.files() == {"file": b"whole text"}
     assert mount.set_aside() == {}
+
+
+def test_open_file_follows_a_change_of_the_address(volume):
+    mount = volume.mount()
+    with serving_bucket() as other, (mount / "file").open("wb", buffering=0) as file:
+        file.write(b"before ")
+        os.fsync(file)
+        other.objects |= volume.bucket.objects
+        mount.service = replace(mount.service, secret=frozenset(other.secret.items()))
+        mount.start()
+        file.write(b"after")
+        file.close()
+    assert other.objects[f"{DATA}/file"] == b"before after"
 
 
 def test_rclone_is_started_again_after_its_crash(volume):

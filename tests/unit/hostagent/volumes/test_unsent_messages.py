@@ -2,8 +2,10 @@
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.unsent_writes import UnsentWrites
+from windlass.plugin.node_workers import holder_pod_spec
 from windlass_cluster.volumes import describe_volumes
 from windlass_hostagent.pods.volumes.unsent.condition import describe
+from windlass_hostagent.pods.volumes.unsent.pod_end import writable_claims
 from windlass_hostagent.pods.volumes.unsent.tracker import NOTES
 
 CLAIM = {"namespace": "default", "name": "out"}
@@ -33,3 +35,10 @@ def test_a_purge_names_the_unsent_files(tmp_path):
     note.parent.mkdir(parents=True)
     note.write_text("default/out: 1 file")
     assert describe_volumes(DataDir(tmp_path)) == ["the unsent files of claim default/out: 1 file"]
+
+
+def test_a_holder_does_not_wait_for_the_files_of_other_pods():
+    holder = {"metadata": {"name": "backup"}, "spec": holder_pod_spec("out")}
+    assert writable_claims(holder) == []
+    holder["spec"]["containers"][0]["command"] = ["sleep"]
+    assert len(writable_claims(holder)) == 1

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
+from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.volumes.unsent.condition import listed
 from windlass_hostagent.pods.volumes.unsent.tracker import TrackedVolume, UnsentTracker
@@ -33,6 +34,8 @@ class Uploads(NamedTuple):
 
 def writable_claims(pod: Obj) -> list[str]:
     """Return the names of a pod's volumes that are claims, unless it only reads them. Pure."""
+    if is_holder_pod(pod):  # its node worker checks what it writes, and a backup must not wait for another pod's files
+        return []
     spec = pod["spec"]
     containers = [*declared_containers(spec), *(spec.get("ephemeralContainers") or ())]
     mounts = [mount for container in containers for mount in container.get("volumeMounts") or ()]

@@ -61,7 +61,7 @@ async def _rule_problems(pod: Obj, message: str, evidence: Sequence[str], cluste
         return [await insufficient(pod, name, evidence, cluster) for name in dict.fromkeys(names)]
     if _NODE_NOT_READY.search(message) and cluster.age(pod) < NODE_START_SECONDS:
         return []
-    if _NO_VOLUME in message and await _is_provisioning(pod, cluster):
+    if _NO_VOLUME in message and await _has_all_volumes_under_way(pod, cluster):
         return []
     is_rejected_later = _is_full(message) or _NO_VOLUME in message
     if "node affinity/selector" in message and pod["spec"].get("nodeSelector") and not is_rejected_later:
@@ -69,13 +69,13 @@ async def _rule_problems(pod: Obj, message: str, evidence: Sequence[str], cluste
     return [_rejected(pod, message, evidence)]
 
 
-async def _is_provisioning(pod: Obj, cluster: ClusterReader) -> bool:
-    """Return whether a node is creating a claim's volume for another pod. The check of claims reports a failure."""
+async def _has_all_volumes_under_way(pod: Obj, cluster: ClusterReader) -> bool:
+    """Return whether each claim is bound, or is being provisioned for another pod. Its check reports a failure."""
     for name, _ in claims_of(pod):
         claim = await cluster.get(PERSISTENTVOLUMECLAIMS, name, pod["metadata"]["namespace"])
-        if claim is not None and not is_bound(claim) and SELECTED_NODE in annotations_of(claim):
-            return True
-    return False
+        if claim is None or not (is_bound(claim) or SELECTED_NODE in annotations_of(claim)):
+            return False
+    return True
 
 
 def _selecting(owners: Sequence[Obj]) -> Obj:

@@ -19,8 +19,20 @@ POD = {
 }
 
 
-@pytest.mark.parametrize(("annotations", "reasons"), [({SELECTED_NODE: "node1"}, []), ({}, ["Unschedulable"])])
-async def test_selector_is_not_blamed(annotations, reasons):
-    claim = {"metadata": {"name": "c", "annotations": annotations}, "spec": {}, "status": {"phase": "Pending"}}
+@pytest.mark.parametrize(
+    ("annotations", "spec", "reasons"),
+    [
+        ({SELECTED_NODE: "node1"}, {}, []),
+        ({}, {"volumeName": "v"}, []),
+        ({}, {}, ["Unschedulable"]),
+    ],
+)
+async def test_selector_is_not_blamed(annotations, spec, reasons, monkeypatch):
+    monkeypatch.setattr(scheduling, "has_lost_volume", AsyncMock(return_value=False))
+    claim = {
+        "metadata": {"name": "c", "annotations": annotations},
+        "spec": spec,
+        "status": {"phase": "Bound" if spec else "Pending"},
+    }
     cluster = SimpleNamespace(age=lambda _: 60, get=AsyncMock(return_value=claim))
     assert [problem.reason for problem in await scheduling.unscheduled(POD, [], cluster)] == reasons

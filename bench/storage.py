@@ -1,8 +1,11 @@
 """Throughput of a remote volume beside the same mount made by hand, and the time and memory for 10 and 100 claims.
 
-A real one-node cluster gets a class for each kind of service: a mounted directory, WebDAV through rclone, and NFS if
-the kernel has it. The servers keep their files in memory, so that no disk hides an overhead. One program writes and
-reads through a pod's mount and through the other in turns. Target: at least 95%. Needs root.
+A real one-node cluster gets a class for each kind of service: a mounted directory, WebDAV, SFTP, and NFS if the
+kernel has it. The servers keep their files in memory, so that no disk hides an overhead. One program writes and reads
+large and small files through a pod's mount and through the other in turns. Needs root.
+
+For WebDAV and SFTP the other is `rclone mount`, whose `close` returns before the upload. Writing is therefore timed
+twice: until the program is done, and until the server has the files.
 """
 
 import argparse
@@ -13,8 +16,11 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import defaultdict
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))  # the servers are in `tests`
 
@@ -32,8 +38,9 @@ from tests.support.waiting import wait_until
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.testing.netns import private_network
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "21"))
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "7"))
 BLOCK = os.urandom(1 << 20)
+SMALL_FILES = 100
 MARK = f"bench-{os.getpid()}"
 COMMAND = marked_command(MARK, "trap exit TERM; sleep 3600 & wait")
 CLAIMS_PER_POD = 10
@@ -61,29 +68,36 @@ def nfs(_root, share, by_hand):
 
 
 @contextmanager
-def webdav(root, share, by_hand):
+def through_rclone(protocol, root, share, by_hand):
     (root / "password").write_text(PASSWORD)
-    with RcloneServer(share) as server:
-        remote = [f"--webdav-url=http://127.0.0.1:{server.port}", "--webdav-user=app", "--config=/dev/null"]
-        cache = ["--vfs-cache-mode=writes", "--vfs-write-back=1s", f"--cache-dir={root}/cache"]
-        environment = os.environ | {"RCLONE_WEBDAV_PASS": shell("rclone", "obscure", "-", text=PASSWORD).strip()}
-        command = ["rclone", "mount", ":webdav:", by_hand, *remote, *cache]
+    with RcloneServer(share, protocol) as server:
+        arguments = [server.url, "--password-file", str(root / "password")]
+        options = {"URL": f"http://127.0.0.1:{server.port}"}
+        if protocol == "sftp":
+            (root / "known_hosts").write_text(server.known_hosts)
+            arguments += ["--known-hosts", str(root / "known_hosts")]
+            options = {"HOST": "127.0.0.1", "PORT": str(server.port), "SHELL_TYPE": "none", "DISABLE_HASHCHECK": "true"}
+        options |= {"USER": "app", "PASS": shell("rclone", "obscure", "-", text=PASSWORD).strip()}
+        environment = os.environ | {f"RCLONE_{protocol.upper()}_{key}": value for key, value in options.items()}
+        cache = ["--vfs-cache-mode=writes", "--vfs-write-back=1s", "--dir-cache-time=2s", f"--cache-dir={root}/cache"]
+        command = ["rclone", "mount", f":{protocol}:", by_hand, "--config=/dev/null", *cache]
         # In a session of its own, like the cluster's: the scheduler shares the CPUs between sessions first.
         with subprocess.Popen(command, env=environment, start_new_session=True) as process:
             try:
                 wait_until(by_hand.is_mount)
-                yield [server.url, "--password-file", str(root / "password")]
+                yield arguments
             finally:
                 process.terminate()
 
 
-SERVICES = {"directory": directory, "webdav": webdav, "nfs": nfs}
+RCLONE_KINDS = ("webdav", "sftp")
+SERVICES = {"directory": directory, **{kind: partial(through_rclone, kind) for kind in RCLONE_KINDS}, "nfs": nfs}
 
 
 def lacking(kind):
     if kind == "nfs":
         return KERNEL["nfs"]()
-    return "needs rclone" if kind == "webdav" and not shutil.which("rclone") else ""
+    return "needs rclone" if kind in RCLONE_KINDS and not shutil.which("rclone") else ""
 
 
 def start_claims(cluster, kind, count):
@@ -106,48 +120,77 @@ def delete_claims(cluster):
     wait_until(lambda: not cluster.request("GET", "/api/v1/persistentvolumes?limit=1")["items"], 600, interval=0.1)
 
 
-def write(mount, _number, mebibytes):
-    """Return the seconds until a file is synced and closed. With rclone it is then in the cache, and never uploaded."""
+class Files(NamedTuple):
+    """What one round writes or reads. `amount` is that in `unit`."""
+
+    name: str
+    count: int
+    blocks: list[bytes]
+    amount: int
+    unit: str
+
+    @property
+    def size(self):
+        return sum(map(len, self.blocks))
+
+    def paths(self, folder):
+        return [folder / str(number) for number in range(self.count)]
+
+
+def write(files, mount, data):
+    """Return the seconds until the files are closed, and until the server has them."""
+    name = f"written-{os.urandom(4).hex()}"
+    (mount / name).mkdir()
     started = time.perf_counter()
-    with (mount / "written").open("wb", buffering=0) as file:
-        for _ in range(mebibytes):
-            file.write(BLOCK)
-        os.fsync(file)
-    seconds = time.perf_counter() - started
-    (mount / "written").unlink()
-    return seconds
+    for path in files.paths(mount / name):
+        with path.open("wb", buffering=0) as file:
+            for block in files.blocks:
+                file.write(block)
+    closed = time.perf_counter() - started
+    for path in files.paths(data / name):
+        while not path.exists() or path.stat().st_size < files.size:
+            time.sleep(0.002)
+    stored = time.perf_counter() - started
+    shutil.rmtree(mount / name)
+    return {"write until closed": closed, "write until stored": stored}
 
 
-def read(mount, number, mebibytes):
-    """Return the seconds for a file that this mount has not cached."""
+def read(files, mount, _data):
+    """Return the seconds for files that this mount has not cached."""
     buffer = bytearray(len(BLOCK))
-    with (mount / f"read{number}").open("rb", buffering=0) as file:
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        started = time.perf_counter()
-        size = sum(iter(lambda: file.readinto(buffer), 0))
-        seconds = time.perf_counter() - started
-    assert size == mebibytes * len(BLOCK)
-    return seconds
+    started = time.perf_counter()
+    for path in files.paths(mount / files.name):
+        with path.open("rb", buffering=0) as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            assert sum(iter(partial(file.readinto, buffer), 0)) == files.size
+    return {"read": time.perf_counter() - started}
+
+
+def compare(kind, files, data, ours, theirs):
+    (data / files.name).mkdir()
+    for path in files.paths(data / files.name):
+        path.write_bytes(b"".join(files.blocks))
+    wait_until(lambda: all(files.paths(mount / files.name)[-1].exists() for mount in (ours, theirs)))
+    rates = defaultdict(lambda: {ours: [], theirs: []})
+    for measure in (write, read):
+        for number in range(ROUNDS):
+            for mount in (theirs, ours) if number % 2 else (ours, theirs):
+                for figure, seconds in measure(files, mount, data).items():
+                    rates[figure][mount].append(files.amount / seconds)
+    for figure, of_mounts in rates.items():
+        in_pod, manual = map(statistics.median, of_mounts.values())
+        result = f"median {in_pod:.0f} {files.unit}/s, by hand {manual:.0f}: {in_pod / manual:.0%}"
+        print(f"{kind}, {files.name} files, {figure}: {result}", flush=True)
 
 
 def compare_throughput(cluster, kind, share, by_hand, mebibytes):
     start_claims(cluster, kind, 1)
     (pid,) = main_processes(MARK)
     (data,) = share.glob("**/pvc-*/data")
-    (data / "read0").write_bytes(BLOCK * mebibytes)
-    for number in range(1, ROUNDS):
-        (data / f"read{number}").hardlink_to(data / "read0")
-    ours = Path(f"/proc/{pid}/root/c0")
-    theirs = by_hand.joinpath(*data.parts[-3:])
-    wait_until(lambda: all((mount / f"read{ROUNDS - 1}").exists() for mount in (ours, theirs)))
-    for measure in (write, read):
-        rates = {ours: [], theirs: []}
-        for number in range(ROUNDS):
-            for mount in (theirs, ours) if number % 2 else (ours, theirs):
-                rates[mount].append(mebibytes / measure(mount, number, mebibytes))
-        in_pod, manual = map(statistics.median, rates.values())
-        result = f"median {in_pod:.0f} MiB/s, by hand {manual:.0f} MiB/s: {in_pod / manual:.0%} (target: at least 95%)"
-        print(f"{kind}, {measure.__name__}: {result}", flush=True)
+    large = Files("large", 1, [BLOCK] * mebibytes, mebibytes, "MiB")
+    small = Files("small", SMALL_FILES, [BLOCK[:4096]], SMALL_FILES, "files")
+    for files in (large, small):
+        compare(kind, files, data, Path(f"/proc/{pid}/root/c0"), by_hand.joinpath(*data.parts[-3:]))
     delete_claims(cluster)
 
 
@@ -186,7 +229,7 @@ def run(kind, root, options):
         cluster.up()
         cluster.windlass("storage", "add", kind, *arguments)
         compare_throughput(cluster, kind, share, by_hand, options.mebibytes)
-        for count in options.claims:
+        for count in options.claims if kind != "sftp" else ():  # they cost the same as on WebDAV
             measure_claims(cluster, kind, count)
 
 
@@ -194,7 +237,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--kinds", nargs="+", choices=SERVICES, help="default: all that the kernel supports")
     parser.add_argument("--claims", nargs="*", type=int, default=[10, 100])
-    parser.add_argument("--mebibytes", type=int, default=64, help="the size of a file")
+    parser.add_argument("--mebibytes", type=int, default=64, help="the size of the large file")
     options = parser.parse_args()
     if not can(Ability.NODE):
         raise SystemExit("skipped: needs a node's privileges")

@@ -41,10 +41,10 @@ from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, Termin
 from windlass_hostagent.pods.volumes.unsent.pod_end import Uploads
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.core.v1.containers.restart_rules import has_own_policies
+from windlass_kinds.core.v1.volumes.unsent_writes import WRITES_SET_ASIDE, awaited_uploads
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.restart_limits import single_runs
-from windlass_kinds.rules.unsent_writes import WRITES_SET_ASIDE, awaited_uploads
 
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0

@@ -5,8 +5,14 @@ from typing import Any
 from windlass import AdmissionRequest, ForbiddenError, Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_admission.node_grants import changes_only_grant, grant_problem
-from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE, claims_of, needs_grant
-from windlass_kinds.rules.unsent_writes import UNSENT_PREFIX
+from windlass_kinds.objects.volumes import (
+    GRANTED_TO,
+    MADE_BY_NODE,
+    SELECTED_NODE,
+    UNSENT_PREFIX,
+    claims_of,
+    needs_grant,
+)
 
 HOSTNAME = "kubernetes.io/hostname"
 RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})

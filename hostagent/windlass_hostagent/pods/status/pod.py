@@ -21,9 +21,9 @@ from windlass_hostagent.pods.status.resources import pod_resource_status
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_kinds.core.v1.containers.restart_rules import can_restart_all, has_own_policies, policy_of
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
+from windlass_kinds.core.v1.volumes.unsent_writes import POD_CONDITION, WRITES_SET_ASIDE
 from windlass_kinds.objects.pods import COMPLETED, has_completed, restart_limits
 from windlass_kinds.rules.restart_limits import runs_once, single_runs
-from windlass_kinds.rules.unsent_writes import POD_CONDITION, WRITES_SET_ASIDE
 
 QUEUED = "waiting for its turn to start: the node is starting other pods"
 """Only a message, because clients take an unknown reason for an error."""

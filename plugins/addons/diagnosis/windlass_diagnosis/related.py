@@ -6,10 +6,9 @@ from contextlib import suppress
 from windlass import Obj, ObjView, Resource
 from windlass.apis.resources import INGRESSES, JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS, SERVICES
 from windlass.objects import from_labels
-from windlass_diagnosis.checks.unsent_writes import claims_on
 from windlass_diagnosis.owners import is_workload, jobs_of, owners_of, pods_of, template_of
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
-from windlass_kinds.objects.volumes import claims_of
+from windlass_kinds.objects.volumes import claims_of, unsent_writes
 
 Found = tuple[Resource, Obj]
 
@@ -23,9 +22,9 @@ async def related(resource: Resource, obj: Obj, cluster: ClusterReader) -> list[
         found |= {job["metadata"]["uid"]: (JOBS, job) for job in jobs}
     if resource == NODES:
         with suppress(UnreadableError):
-            found |= {
-                claim["metadata"]["uid"]: (PERSISTENTVOLUMECLAIMS, claim) for claim in await claims_on(obj, cluster)
-            }
+            async for claim in cluster.scan(PERSISTENTVOLUMECLAIMS):
+                if obj["metadata"]["name"] in unsent_writes(claim):
+                    found[claim["metadata"]["uid"]] = (PERSISTENTVOLUMECLAIMS, claim)
     if is_workload(obj):
         with suppress(UnreadableError):
             services = await cluster.find(SERVICES, obj["metadata"]["namespace"])

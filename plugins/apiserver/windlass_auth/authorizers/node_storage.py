@@ -11,9 +11,9 @@ from windlass.apimachinery.selectors import parse_field_selector
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
 from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE
+from windlass_kinds.core.v1.volumes.unsent_writes import unsent_condition
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE, claims_of, is_claimed_by
 from windlass_kinds.rules.remote_volumes import holder_of, is_remote, needs_grant, remote_class_of, secret_of_class
-from windlass_kinds.rules.unsent_writes import unsent_condition
 
 CONTENTS = "volumesnapshotcontents"
 ATTACHMENTS = "volumeattachments"

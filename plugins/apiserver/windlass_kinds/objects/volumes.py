@@ -12,6 +12,18 @@ from windlass_kinds.core.v1.volumes.annotations import (
     STORAGE_PROVISIONER,
 )
 from windlass_kinds.core.v1.volumes.persistent_volume_claim_validation import requested_storage
+from windlass_kinds.core.v1.volumes.unsent_writes import (
+    ABANDONED,
+    SET_ASIDE,
+    STILL_OPEN,
+    UNKNOWN,
+    UNSENT_PREFIX,
+    WAITING,
+    awaited_uploads,
+    unsent_condition,
+    unsent_patch,
+    unsent_writes,
+)
 from windlass_kinds.rules.claimed_volumes import (
     NO_PROVISIONER,
     PROVISIONER_FINALIZER,
@@ -41,17 +53,6 @@ from windlass_kinds.rules.remote_volumes import (
 )
 from windlass_kinds.rules.snapshots import CONTENT_FINALIZER, IS_DEFAULT, RESTORED_CONTENT
 from windlass_kinds.rules.storage_classes import is_default_class
-from windlass_kinds.rules.unsent_writes import (
-    ABANDONED,
-    SET_ASIDE,
-    STILL_OPEN,
-    UNKNOWN,
-    WAITING,
-    awaited_uploads,
-    unsent_condition,
-    unsent_patch,
-    unsent_writes,
-)
 from windlass_kinds.rules.volume_attaching import attachment_name, driver_of, is_attach_required, node_ids, unique_name
 from windlass_kinds.rules.volume_matching import (
     claim_ref,
@@ -88,6 +89,7 @@ __all__ = [
     "STILL_OPEN",
     "STORAGE_PROVISIONER",
     "UNKNOWN",
+    "UNSENT_PREFIX",
     "WAITING",
     "WAIT_FOR_FIRST_CONSUMER",
     "annotations",

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from windlass import ObjView
 from windlass.plugin.interfaces.unsent_writes import UnsentWrites
-from windlass_kinds.rules.unsent_writes import SET_ASIDE, STILL_OPEN, UNKNOWN, WAITING
+from windlass_kinds.core.v1.volumes.unsent_writes import SET_ASIDE, STILL_OPEN, UNKNOWN, WAITING
 
 SHOWN_PATHS = 3
 MAX_PATH_LENGTH = 80

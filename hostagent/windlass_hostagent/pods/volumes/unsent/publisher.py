@@ -8,7 +8,7 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client.client import STRATEGIC_MERGE_PATCH
 from windlass.clock import rfc3339
 from windlass_hostagent.pods.volumes.unsent.condition import Report
-from windlass_kinds.rules.unsent_writes import ABANDONED, WAITING, unsent_condition, unsent_patch
+from windlass_kinds.core.v1.volumes.unsent_writes import ABANDONED, WAITING, unsent_condition, unsent_patch
 
 WAITING_READ_SECONDS = 4.0
 """How often a claim with waiting files is read, to notice that an administrator has abandoned them."""

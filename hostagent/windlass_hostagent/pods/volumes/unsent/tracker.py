@@ -21,8 +21,8 @@ from windlass_hostagent.pods.termination_reason import TerminationReason, disrup
 from windlass_hostagent.pods.volumes.unsent.condition import Report, describe, describe_failure
 from windlass_hostagent.pods.volumes.unsent.publisher import ClaimPublisher
 from windlass_hostagent.pods.volumes.uses import Use, VolumeUses, read_use, write_use
+from windlass_kinds.core.v1.volumes.unsent_writes import UNKNOWN, WAITING
 from windlass_kinds.rules.remote_volumes import is_fenced
-from windlass_kinds.rules.unsent_writes import UNKNOWN, WAITING
 from windlass_kinds.rules.volume_matching import claim_ref
 
 FOLDER = "uploading"

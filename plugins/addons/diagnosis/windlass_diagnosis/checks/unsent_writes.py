@@ -78,9 +78,3 @@ async def held_pod(pod: Obj, cluster: ClusterReader) -> Problem | None:
     cause = f"A pod's containers have exited, but node {node} has not uploaded the files of its volume."
     evidence = [f"pod {metadata['name']}", awaited]
     return Problem("WaitingForUpload", cause, fix.format(abandon=abandon), evidence, grace_seconds=None)
-
-
-async def claims_on(node: Obj, cluster: ClusterReader) -> list[Obj]:
-    """Return the claims that report unsent files on a node. Raises UnreadableError."""
-    name = node["metadata"]["name"]
-    return [claim async for claim in cluster.scan(PERSISTENTVOLUMECLAIMS) if name in unsent_writes(claim)]

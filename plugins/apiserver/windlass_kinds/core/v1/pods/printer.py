@@ -8,7 +8,7 @@ from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import age, since
 from windlass.apimachinery.types import Obj
-from windlass_kinds.rules.unsent_writes import WRITES_SET_ASIDE, awaited_uploads
+from windlass_kinds.core.v1.volumes.unsent_writes import WRITES_SET_ASIDE, awaited_uploads
 
 NONE = "<none>"
 TERMINAL_PHASES = frozenset({"Succeeded", "Failed"})

@@ -21,6 +21,7 @@ from windlass_backups.copying.rclone import is_rclone_mount
 
 PORTABLE_ATTRIBUTES = ("user.", "trusted.", "security.", "system.posix_acl_")
 """The others belong to one type of file system."""
+REPLACEMENTS = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +92,7 @@ class Passes:
         self._has_reliable_times = timestamps.has_reliable_times(source)
         self._has_attributes = not is_rclone_mount(source)
         self._is_paused = False
+        self._is_only_pass = False
         self._threads: Executor | None = None
         self.listing = Listing(key_of(self._root), {}, [])
 
@@ -110,6 +112,7 @@ class Passes:
 
     def run_once(self) -> None:
         """Copy everything while the application runs, and leave a listing from which a tree can be built."""
+        self._is_only_pass = True
         self._run()
         self._check_mounted()
         self.listing = as_tree(self.listing)
@@ -124,7 +127,10 @@ class Passes:
             key = key_of(found)
             if key not in listing.inodes:
                 inode = self._unchanged(key, found) or self._read(parent, name, key)
+                if inode is None and self._is_only_pass and stat.S_ISREG(found.st_mode):
+                    inode = self._read_successor(parent, name)
                 if inode:
+                    key = key_of(inode.found)
                     listing.inodes[key] = inode
             elif self._is_paused and found.st_nlink == 1:
                 raise OSError(f"{name!r} has the inode number of another file, or was moved during the pause")
@@ -158,6 +164,18 @@ class Passes:
             raise OSError(f"{name!r} changed during the pause: a process outside this node's pods writes to the volume")
         return None
 
+    def _read_successor(self, parent: int, name: str) -> Inode | None:
+        """Read the file that has just replaced another, since no later pass will. None means that there is none."""
+        for _ in range(REPLACEMENTS):
+            try:
+                found = os.stat(name, dir_fd=parent, follow_symlinks=False)
+            except FileNotFoundError:
+                return None
+            inode = self._read(parent, name, key_of(found))
+            if inode:
+                return inode
+        raise OSError(f"{name!r} was replaced {REPLACEMENTS} times while it was read")
+
     def _read_pinned(self, pinned: int, found: os.stat_result, started_ns: int) -> Inode:
         path = f"/proc/self/fd/{pinned}"  # this inode, whatever happens to its name
         is_reliable = self._has_reliable_times and found.st_dev == self._root.st_dev
@@ -181,5 +199,6 @@ class Passes:
             # A clone waits until the source is on disk.
             may_clone = not self._is_paused and key not in self.listing.inodes
             if not (may_clone and content.clone(source, copy)):
-                content.update(source, copy, found.st_size, self._threads)
+                # Not the size of `found`: on a remote volume, only `open` checks for another node's version.
+                content.update(source, copy, os.fstat(source).st_size, self._threads)
         return is_settled

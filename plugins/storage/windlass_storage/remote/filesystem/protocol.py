@@ -35,6 +35,7 @@ FEATURES = ATOMIC_O_TRUNC | BIG_WRITES | PARALLEL_DIROPS | MAX_PAGES
 FATTR_SIZE = 1 << 3
 FATTR_MTIME = 1 << 5
 WRITE_CACHE = 1
+NOTIFY_INVAL_INODE = 2
 
 IN_HEADER = struct.Struct("=IIQQIII4x")
 OUT_HEADER = struct.Struct("=IiQ")
@@ -223,7 +224,17 @@ class Session:
 
     def _open(self, inode: int, caller: int, body: memoryview) -> bytes:
         (flags,) = struct.unpack_from("=I", body)
-        return OPEN_OUT.pack(self._operations.open(inode, flags, caller))
+        try:
+            return OPEN_OUT.pack(self._operations.open(inode, flags, caller))
+        except OSError as error:
+            if error.errno == errno.ESTALE:  # an `open` through /proc or a bind mount is repeated without a lookup
+                self._invalidate_attributes(inode)
+            raise
+
+    def _invalidate_attributes(self, inode: int) -> None:
+        body = struct.pack("=Qqq", inode, -1, 0)
+        with suppress(OSError):  # the kernel has dropped the inode
+            os.write(self._channel, OUT_HEADER.pack(OUT_HEADER.size + len(body), NOTIFY_INVAL_INODE, 0) + body)
 
     def _read(self, _inode: int, _caller: int, body: memoryview) -> bytes:
         return self._operations.read(*struct.unpack_from("=QQI", body))

@@ -143,6 +143,24 @@ def test_a_single_pass_beside_a_writer_has_the_files_that_it_left_alone(volume, 
     assert (volume.with_name("mirror") / "quiet").read_text() == "kept"
 
 
+def test_a_single_pass_has_a_file_that_is_replaced_as_it_arrives_there(volume, monkeypatch):
+    (volume / "state").write_text("old")
+    walk = trees.walk
+
+    def disturbed_walk(path):
+        for entry in walk(path):
+            if path == str(volume):
+                volume.with_name("next").write_text("new")
+                volume.with_name("next").replace(volume / "state")
+            yield entry
+
+    monkeypatch.setattr(trees, "walk", disturbed_walk)
+    passes = Passes(str(volume), volume.with_name("store"))
+    passes.run_once()
+    build_tree(passes.listing, volume.with_name("store"), volume.with_name("mirror"))
+    assert (volume.with_name("mirror") / "state").read_text() == "new"
+
+
 async def test_a_live_mirror_of_an_idle_volume_equals_it(volume, tmp_path):
     application = Application(volume, 0)
     for _ in range(200):

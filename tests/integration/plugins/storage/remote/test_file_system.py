@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.remote_mounts import DATA, files_in, remote_volume
+from windlass_backups.copying.passes import Passes
 
 pytestmark = [pytest.mark.root, pytest.mark.rclone]
 
@@ -32,7 +33,7 @@ class Place:
         self.volume = volume
         self.name = name
         self.path = volume.first / name
-        self.path.mkdir()
+        self.path.mkdir(exist_ok=True)
 
     def __truediv__(self, name):
         return self.path / name
@@ -162,6 +163,17 @@ def test_open_sees_what_another_node_has_closed(place):
     (place / "log").unlink()
     with pytest.raises(FileNotFoundError):
         other.read_bytes()
+
+
+@pytest.mark.parametrize("newer", [b"1", b"longer than before"])
+def test_backup_gets_the_whole_of_another_node_s_version(place, newer, tmp_path):
+    name = str(len(newer))
+    (place / name).mkdir()
+    (place / name / "file").write_bytes(b"older")
+    (place / name / "file").stat()
+    place.on_second(f"{name}/file").write_bytes(newer)
+    Passes(str(place / name), tmp_path).run_once()
+    assert list(files_in(tmp_path).values()) == [newer]
 
 
 def test_open_finds_a_file_that_the_listing_lacks(place):

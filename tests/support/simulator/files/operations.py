@@ -119,7 +119,9 @@ class Generator:
         model = self._model
         if self._keeps_empty_directories and not model.has_errors:
             return sorted(model.directories)
-        stored = [path for path in model.paths() if model.file(path).state is not State.UNKNOWN]
+        # S3 has a directory only once it has one of its files.
+        states = set(State) - {State.UNKNOWN} if self._keeps_empty_directories else {State.STORED}
+        stored = [path for path in model.paths() if model.file(path).state in states]
         return sorted(top for top in model.directories if any(is_within(path, top) for path in stored))
 
     def _new_directories(self, node):

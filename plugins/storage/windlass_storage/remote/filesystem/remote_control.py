@@ -34,7 +34,7 @@ _OVERWRITE = ("--header=Overwrite: T",)
 FLAGS_OF_SCHEMES = {
     "webdav": _OVERWRITE,
     "webdavs": _OVERWRITE,
-    "s3": ("--low-level-retries=3",),  # they multiply with the SDK's, so the default takes many minutes to fail
+    "s3": ("--low-level-retries=2",),  # they multiply with the SDK's, so the default takes many minutes to fail
 }
 COMMAND_SECONDS = 3600
 _PORT = re.compile(rb"Serving remote control on \W?http://127\.0\.0\.1:(\d+)")

@@ -18,6 +18,7 @@ UPLOADS = "uploads"
 UNLIMITED_BYTES = 1 << 50
 S3_PAUSES_SECONDS = (1.0, 3.0)
 """S3 rejects requests for a moment when it throttles, and rclone's few retries of an upload follow at once."""
+S3_FAILING_SECONDS = 60.0
 _TIME = re.compile(r"(?P<seconds>[^.Z+]+:\d\d:\d\d)(?:\.(?P<fraction>\d+))?(?P<zone>.+)")
 _REPLACES = '{"NoCheckDest": true}'
 """Otherwise rclone skips a file of the same size and time, and deletes the target of a move first."""
@@ -44,6 +45,7 @@ class Server:
     def __init__(self, control: RemoteControl, owner: str) -> None:
         self._control = control
         self._uploads = f"{UPLOADS}/{owner}"
+        self._failed_at = -S3_FAILING_SECONDS
 
     @property
     def is_bucket(self) -> bool:
@@ -185,16 +187,18 @@ class Server:
         self._transfer("copyfile", directory, name, REMOTE, remote)
 
     def _put_in_bucket(self, local: str, remote: str) -> None:
-        for pause in S3_PAUSES_SECONDS:
+        # Each failure makes rclone slow down all requests, so a bucket that keeps failing gets one attempt.
+        pauses = list(S3_PAUSES_SECONDS) if time.monotonic() > self._failed_at + S3_FAILING_SECONDS else []
+        while True:
             try:
                 self._put(local, remote)
             except OSError as error:
-                if error.errno != errno.EIO:
+                self._failed_at = time.monotonic()
+                if error.errno != errno.EIO or not pauses:
                     raise
-                time.sleep(pause)
+                time.sleep(pauses.pop(0))
             else:
                 return
-        self._put(local, remote)
 
     def _move(self, remote: str, path: str, on_deleted: Callable[[], None]) -> None:
         try:

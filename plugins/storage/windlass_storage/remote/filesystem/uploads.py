@@ -6,6 +6,7 @@ import shutil
 import threading
 import time
 from contextlib import suppress
+from operator import itemgetter
 
 from windlass_storage.remote.filesystem.inodes import Directory, File
 from windlass_storage.remote.filesystem.server import Server, Version
@@ -121,23 +122,31 @@ class Uploads:
         self._spool.remove_unrecorded()
 
     def send_due(self) -> None:
-        """Repeat the failed uploads, and write back the files that have been open for long. Takes their locks."""
-        for file, due in list(self._due.items()):
+        """Repeat the failed uploads, and write back the files that have been open for long. Takes their locks.
+
+        It pauses after a failure, because rclone would delay the programs' requests behind many failing ones.
+        """
+        for file, due in sorted(self._due.copy().items(), key=itemgetter(1)):
             if time.monotonic() < due or not file.lock.acquire(blocking=False):
                 continue
             try:
-                with suppress(OSError):  # the record has the error
-                    self._send_in_background(file)
+                has_failed = not self._send_in_background(file)
                 self.drop_copy_if_unused(file)
             finally:
                 file.lock.release()
+            if has_failed:
+                time.sleep(RETRY_SECONDS)
 
-    def _send_in_background(self, file: File) -> None:
-        if file.record is None:
-            return
+    def _send_in_background(self, file: File) -> bool:
+        """Return False if an upload has failed, and is to be repeated. The record has the error."""
         is_idle = time.time_ns() - file.mtime_ns > WRITE_BACK_SECONDS * 10**9
-        if not file.writers or file.size <= SMALL_BYTES or is_idle:
+        if file.record is None or (file.writers and file.size > SMALL_BYTES and not is_idle):
+            return True
+        try:
             self._attempt(file, is_awaited=False, stays_open=file.writers > 0)
+        except OSError:
+            return file.is_set_aside
+        return True
 
     def _attempt(self, file: File, *, is_awaited: bool, stays_open: bool) -> None:
         started = time.monotonic()

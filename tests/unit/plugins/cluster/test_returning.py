@@ -121,6 +121,8 @@ def remove(data_dir, monkeypatch):
             if method == "DELETE":
                 deleted.append(path)
                 return 200, b"{}"
+            if "persistentvolumeclaims" in path:
+                return 200, b'{"items": []}'
             return next(remaining), json.dumps({"items": [volume], "message": "no quorum"}).encode()
 
         monkeypatch.setattr(Api, "fetch", fetch)

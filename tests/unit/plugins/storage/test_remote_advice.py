@@ -1,6 +1,7 @@
 """What users are told about remote storage, and how they turn it off."""
 
-import json
+import time
+from pathlib import Path
 
 import pytest
 
@@ -10,8 +11,12 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass_backups.moves.model import OLD_COPY
 from windlass_diagnosis.checks.claims import explain_pending
 from windlass_storage.remote.classes import describe_unclaimed
-from windlass_storage.remote.rclone import daemon
+from windlass_storage.remote.filesystem.spool import Record
+from windlass_storage.remote.rclone import mounts
+from windlass_storage.remote.rclone.daemon import Daemon
 from windlass_storage.remote.rclone.files import explain
+from windlass_storage.remote.service import Staging
+from windlass_storage.remote.share import Share
 
 
 @pytest.mark.parametrize(
@@ -34,20 +39,16 @@ def test_only_an_old_copy_is_to_be_discarded():
     assert describe_unclaimed({"metadata": {"name": "pv"}}) == "PersistentVolume pv"
 
 
-def test_a_file_is_overdue_until_it_is_uploaded(tmp_path, monkeypatch):
-    record = tmp_path / "cache/vfsMeta/log"
-    record.parent.mkdir(parents=True)
-
-    def overdue_at(now, fingerprint):
-        record.write_text(json.dumps({"Dirty": True, "Fingerprint": fingerprint}))
-        with monkeypatch.context() as patch:
-            patch.setattr(daemon.time, "time", lambda: now)
-            return daemon.Daemon(tmp_path).overdue()
-
-    assert overdue_at(0, "") == []
-    assert overdue_at(119, "") == []
-    assert overdue_at(120, "") == [str(record)]
-    assert overdue_at(121, "uploaded") == []
+@pytest.mark.parametrize(("open_seconds", "reported"), [(0, []), (mounts.OVERDUE_SECONDS, ["log"])])
+def test_an_open_file_is_reported_once_it_is_overdue(tmp_path, monkeypatch, open_seconds, reported):
+    monkeypatch.setattr(Daemon, "is_running", lambda _: True)
+    spool = Daemon(tmp_path / "rclone/pvc-1_staging").spool(tmp_path / "aside")
+    Path(spool.directory).mkdir(parents=True)
+    spool.save(spool.new_content(), Record("log", changed_at=time.monotonic() - open_seconds))
+    service = mounts.RcloneService(Share("webdav://server", "id", "ours"), tmp_path, "node1", frozenset())
+    unsent = service.unsent_writes(Staging("pvc-1", "/staging"))
+    assert unsent.still_open == reported
+    assert unsent.waiting == []
 
 
 @pytest.mark.parametrize("blocked", [(), ("windlass-storage-remote",)])

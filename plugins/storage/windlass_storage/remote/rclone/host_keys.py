@@ -33,7 +33,7 @@ ALGORITHMS = {
 """By the type of a key."""
 LOGIN_SECONDS = 20.0
 _ALIAS = "share"
-_ASKPASS = "#!/bin/sh\nprintf '%s\\n' \"$WINDLASS_ANSWER\"\n"
+_ASKPASS = "#!/bin/sh\nprintf '%s\\n' \"$ASKPASS_ANSWER\"\n"
 _proven: dict[tuple[Address, str], list["Key"]] = {}
 """By the address and the text of `known_hosts`, so that a process logs in only once."""
 
@@ -142,7 +142,7 @@ def _log_in(directory: Path, address: Address, secret: Mapping[str, str], known:
         answer = secret.get("key_file_pass", "")
     flags = [f"-o{name}={value}" for name, value in options.items()]
     command = (program, "-F/dev/null", *flags, "-l", address.user, "-s", "--", _host(address), "sftp")
-    variables = {"SSH_ASKPASS": str(askpass), "SSH_ASKPASS_REQUIRE": "force", "WINDLASS_ANSWER": answer}
+    variables = {"SSH_ASKPASS": str(askpass), "SSH_ASKPASS_REQUIRE": "force", "ASKPASS_ANSWER": answer}
     done = run(*command, variables=variables, timeout_seconds=LOGIN_SECONDS)
     if done.returncode:
         raise ShareError(f"ssh exited with {done.returncode}")

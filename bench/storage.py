@@ -151,7 +151,8 @@ def write(files, mount, data):
         while not path.exists() or path.stat().st_size < files.size:
             time.sleep(0.002)
     stored = time.perf_counter() - started
-    shutil.rmtree(mount / name)
+    time.sleep(0.5)  # rclone's mount still checks its last upload
+    shutil.rmtree(data / name)
     return {"write until closed": closed, "write until stored": stored}
 
 

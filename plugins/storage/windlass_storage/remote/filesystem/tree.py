@@ -14,7 +14,8 @@ from windlass_storage.remote.filesystem.server import Entry, Server, Version
 
 CACHE_SECONDS = 2.0
 """How long listings and attributes lack another node's changes."""
-SMALL_DIRECTORY_ENTRIES = 100
+SMALL_DIRECTORY_ENTRIES = 10
+"""Up to this size, a listing costs about as much as the request for one file."""
 GHOST_SECONDS = 600.0
 """SeaweedFS lists a directory for a minute or so after its last file was deleted."""
 CACHE_PER_LISTING_SECOND = 10
@@ -165,7 +166,8 @@ class Tree:
         called = time.monotonic()
         self._list_if_outdated(directory)
         if name not in directory.children and directory.listing_began < called:
-            if len(directory.children) <= SMALL_DIRECTORY_ENTRIES:  # a listing also finds a new directory
+            # A listing also finds a new directory, and does not take a removed one for a file as SeaweedFS does.
+            if len(directory.children) <= SMALL_DIRECTORY_ENTRIES or name in directory.removed:
                 self._list_if_outdated(directory, since=called)
             else:
                 self._discover(directory, name)

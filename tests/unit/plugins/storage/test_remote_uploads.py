@@ -122,6 +122,15 @@ def test_file_that_was_set_aside_takes_no_more_writes(mount):
     assert mount.spool.paths_set_aside() == ["log"]
 
 
+def test_file_that_is_missing_only_while_it_is_replaced_is_not_set_aside(mount, monkeypatch):
+    mount.operations.sync(mount.handle)
+    mount.write(b"ours")
+    del mount.server.files["log"]
+    monkeypatch.setattr(uploads_module.time, "sleep", lambda _: mount.server.files.update(log=b"theirs"))
+    mount.operations.flush(mount.handle)
+    assert mount.server.files == {"log": b"ours"}
+
+
 def test_copy_is_kept_until_the_file_is_closed_and_sent(mount):
     mount.write(b"text")
     mount.operations.release(mount.handle)

@@ -74,6 +74,8 @@ def reader():
         reader.put(VOLUMES, stored(f"made-{node}", annotations={MADE_BY: node}))
         reader.put(CONTENTS, stored(f"made-{node}", annotations={MADE_BY: node}))
         reader.put(ATTACHMENTS, stored(name, nodeName=node))
+    reader.put(CLAIMS, stored("on-n2", "ns", volumeName="on-n2"))
+    reader.put(VOLUMES, stored("on-n2", "", {MADE_BY: "n2"}, local={"path": "/data"}))
     reported = {"conditions": [{"type": "unsent.windlass.dev/n1", "status": "True"}]}
     reader.put(CLAIMS, stored("reported", "ns") | {"status": reported})
     return reader
@@ -149,6 +151,8 @@ LIMITED = [
     (f"{CLAIMS}/status", "ns/selected-n1", "patch"),
     (f"{CLAIMS}/status", "ns/mine", "patch"),
     (f"{CLAIMS}/status", "ns/theirs", ""),
+    (f"{CLAIMS}/status", "ns/on-n2", ""),
+    (f"{CLAIMS}/status", "ns/selected-n2", ""),
     (VOLUMES, "mine", "get create patch"),
     (VOLUMES, "made-n1", "get create update patch delete"),
     *((VOLUMES, target, "create") for target in ("", "theirs", "made-n2", f"?{MADE_BY}=n2")),

@@ -6,7 +6,6 @@ import socket
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
@@ -462,7 +461,7 @@ async def run_until_signal(config: AgentConfig) -> None:
     startup = plugins.start(PROCESS, lambda: client)
     try:
         clock = SystemClock()
-        with watched_loop(plugins.owner_of, partial(plugins.note_failure, hangs=True)):
+        with watched_loop(plugins):
             await first(
                 agent.run(lambda: write_in_use(config.data_dir, plugins.built, plugins.config)),
                 Failover(transport, clock, config.data_dir / MEMORY).run(),

@@ -83,5 +83,5 @@ def build_server(  # noqa: PLR0913 - the parts of a server, all by keyword
     routes.add_health(app, Health(store_status, cache, config.readyz_timeout_seconds))
     extensions.add_routes(app)
     resources = ResourceHandler(registries, server.endpoints, config, clock, authorization.check)
-    app.add_sink(resources.sink)  # type: ignore[arg-type]  # `resp` is None only for Falcon's own WebSockets
+    extensions.add_sink(app, resources.sink)
     return server

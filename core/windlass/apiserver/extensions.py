@@ -4,13 +4,12 @@ Third-party code runs on the event loop, as in any Falcon application. Each call
 exception is logged, counted and reported under the plugin's name.
 """
 
-import asyncio
 import inspect
 import traceback
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from types import MethodType, SimpleNamespace
 from typing import Any, TypeVar
 
@@ -23,11 +22,13 @@ from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import SendChunk, Stream
 from windlass.api.http.streams import respond
 from windlass.apiserver.context import Server
-from windlass.errors import ApiError, InternalServerError, PluginError, RequestTimeoutError
+from windlass.boundary.calls import Errors, PluginCallError
+from windlass.boundary.escapes import contained, describe, original
+from windlass.errors import ApiError, PluginError, RequestTimeoutError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.apiserver import ServerRegistration
-from windlass.plugin.isolation.guarding import PLUGIN_FAILURES, PluginCalls
+from windlass.plugin.isolation.guarding import PluginCalls
 from windlass.plugin.loading.manager import Owned
 from windlass.plugin.loading.records import PluginRecord
 from windlass.plugin.loading.reserved import OVERRIDDEN, is_reserved, override_warning
@@ -40,14 +41,11 @@ UNSUPPORTED = {
     "process_resource_ws": "a WebSocket handshake passes through process_resource, with req.is_websocket set",
     "on_websocket": "stream with resp.sse or resp.stream instead",
 }
+HTTP_ERRORS = Errors(expected=(ApiError, falcon.HTTPError, falcon.HTTPStatus))
 T = TypeVar("T")
 Call = Callable[..., Awaitable[None]]
 Guard = Callable[[Any, PluginCalls], Any]
 log = get_logger(__name__)
-
-
-class PluginCallError(InternalServerError):
-    """A plugin's responder or middleware raised an unexpected exception."""
 
 
 class Extensions:
@@ -56,6 +54,7 @@ class Extensions:
     def __init__(self, server: Server) -> None:
         self._server = server
         self._plugins = server.plugins
+        self._boundary_of = cache(server.plugins.calls_of)
         self._request_timeout_seconds = server.settings.request_timeout_seconds
         self.resources: frozenset[tuple[str, str, str]] = frozenset()
         """The served resources that are not custom resources."""
@@ -132,6 +131,16 @@ class Extensions:
                 if all(getattr(resource, "authorizes_requests", False) for _, resource, _ in routes):
                     self._server.authorization.delegated += tuple({f"/{_prefix(route[0])}/" for route in routes})
 
+    def add_sink(self, app: ApiApp, sink: Call) -> None:
+        """Add the responder of resource paths. A third party's schema runs its checks there, outside any guard."""
+
+        async def contained_sink(req: ApiRequest, resp: falcon.asgi.Response, **fields: Any) -> None:
+            with contained():
+                await sink(req, resp, **fields)
+
+        chosen: Any = contained_sink if self._plugins.has_third_parties else sink
+        app.add_sink(chosen)
+
     def _claiming_order(self, owned: Owned[DriverRegistration]) -> int:
         if self._plugins.records[owned.owner].is_third_party:
             return 1
@@ -143,10 +152,11 @@ class Extensions:
         A schema's check or a store can raise one.
         """
         if not isinstance(error, ApiError | falcon.HTTPError) and as_api_error(error).code == 500:
-            for frame, _ in reversed(list(traceback.walk_tb(error.__traceback__))):
+            cause = original(error)
+            for frame, _ in reversed(list(traceback.walk_tb(cause.__traceback__))):
                 if plugin := self._plugins.owner_of(frame.f_globals.get("__name__", "")):
                     name = frame.f_code.co_qualname
-                    error = self._plugins.calls_of(plugin).failure(name, f"{name} raised {type(error).__name__}", error)
+                    error = self._plugins.calls_of(plugin).failure(name, f"{name} raised {type(cause).__name__}", error)
                     break
         await handle_error(req, resp, error, params)
         if resp.status_code == 401:
@@ -158,9 +168,10 @@ class Extensions:
     def building(self, hook: Callable[[], object], plugin: str) -> Iterator[None]:
         """Record an exception as the plugin's failure, and raise PluginError unless the plugin may be skipped."""
         try:
-            yield
-        except (Exception, SystemExit) as error:
-            cause = str(error) if isinstance(error, PluginError) else f"{type(error).__name__}: {error}"
+            with contained():
+                yield
+        except Exception as error:
+            cause = str(error) if isinstance(error, PluginError) else describe(error)
             record = self._plugins.records[plugin]
             record.fail(f"{hook.__name__}: {cause}", breaks_contract=True)
             may_skip = record.is_third_party and plugin not in self._plugins.config.required
@@ -244,19 +255,14 @@ class Extensions:
         is_responder: bool = False,
     ) -> T:
         """Await a plugin's code. The errors that it raises on purpose pass through; all others name the plugin."""
-        timeout = asyncio.timeout(seconds)
+        running = self._boundary_of(plugin).guard(name, HTTP_ERRORS)
         try:
-            async with timeout:
-                return await call()
-        except (ApiError, falcon.HTTPError, falcon.HTTPStatus):
+            with running:
+                return await running.within(seconds, call())
+        except PluginCallError as error:
+            if is_responder and running.has_timed_out:
+                raise RequestTimeoutError(str(error)) from error
             raise
-        except (Exception, SystemExit) as error:
-            cause = f"timed out after {seconds:g} s" if timeout.expired() else f"raised {type(error).__name__}: {error}"
-            PLUGIN_FAILURES.labels(plugin, name).inc()
-            log.exception("plugin_call_failed", plugin=plugin, hook=name, reason=cause)
-            self._plugins.note_failure(plugin, f"{name} {cause}", hangs=False)
-            failure = RequestTimeoutError if timeout.expired() and is_responder else PluginCallError
-            raise failure(f"plugin {plugin}: {name} {cause}") from error
 
 
 def _prefix(template: str) -> str:

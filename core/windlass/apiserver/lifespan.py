@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeAlias
@@ -10,11 +11,14 @@ from windlass.api.store_status import StoreStatus
 from windlass.apiserver.context import Server
 from windlass.apiserver.controllers.bootstrap import create_system_objects
 from windlass.apiserver.extensions import Extensions
+from windlass.boundary.calls import PluginCallError
+from windlass.boundary.escapes import in_own_task
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.controller import Controller
-from windlass.plugin.isolation.watchdog import LoopWatchdog
+from windlass.plugin.isolation.controllers import ANY_ERROR
+from windlass.plugin.isolation.watchdog import watched_loop
 from windlass.plugin.loading.manager import Owned
 from windlass.store.backup.transfer import check_restore_finished
 
@@ -79,7 +83,7 @@ class Lifespan:
         self._controllers = server.shared(server_controllers)
         self._on_startup = on_startup
         self._running: list[asyncio.Task[None]] = []
-        self._watchdog: LoopWatchdog | None = None
+        self._watching = ExitStack()
 
     async def process_startup(self, _scope: Mapping[str, Any], _event: Mapping[str, Any]) -> None:
         """Start the background tasks, and wait briefly for the cache so that the first requests succeed.
@@ -94,13 +98,11 @@ class Lifespan:
         synced.cancel()
         startup = self._plugins.start(PROCESS, lambda: self._server.client)
         self._running.append(asyncio.create_task(self._once_synced(startup.run)))
-        self._watchdog = LoopWatchdog(self._plugins.owner_of, partial(self._plugins.note_failure, hangs=True))
-        self._watchdog.start()
+        self._watching.enter_context(watched_loop(self._plugins))
 
     async def process_shutdown(self, _scope: Mapping[str, Any], _event: Mapping[str, Any]) -> None:
         """Stop the background tasks and close the store."""
-        if self._watchdog is not None:
-            self._watchdog.stop()
+        self._watching.close()
         self._plugins.notify(hookspecs.on_shutdown, process=PROCESS)
         for task in reversed(self._running):
             task.cancel()
@@ -120,7 +122,7 @@ class Lifespan:
             for run in self._core_tasks:
                 group.create_task(self._supervise(run))
             for owned in self._controllers:
-                group.create_task(self._once_synced(partial(self._supervise, owned.value.run, owned.owner)))
+                group.create_task(self._once_synced(partial(self._supervise, partial(self._run_controller, owned))))
             await self._cache.run()
 
     async def _try_to_open(self) -> bool:
@@ -143,14 +145,18 @@ class Lifespan:
         log.warning("store_not_ready_yet", error=str(error))
         self._opening.status.opening_error = str(error)
 
-    async def _supervise(self, run: Task, plugin: str = "") -> None:
+    async def _run_controller(self, owned: Owned[Controller]) -> None:
+        name = getattr(getattr(owned.value, "run", None), "__qualname__", "run")
+        with self._plugins.calls_of(owned.owner).guard(name, ANY_ERROR):
+            await in_own_task(owned.value.run)
+
+    async def _supervise(self, run: Task) -> None:
         """Run a task and restart it after a failure, so that it cannot stop the cache or other tasks."""
-        name = getattr(run, "__qualname__", repr(run))
         while True:
             try:
                 return await run()
-            except (Exception, SystemExit) as error:
-                log.exception("controller_failed", task=name, plugin=plugin)
-                if plugin:
-                    self._plugins.note_failure(plugin, f"{name} raised {type(error).__name__}: {error}", hangs=False)
+            except PluginCallError:
+                pass  # recorded
+            except Exception:
+                log.exception("controller_failed", task=getattr(run, "__qualname__", repr(run)))
             await self._server.clock.sleep(RESTART_SECONDS)

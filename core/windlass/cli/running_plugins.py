@@ -15,7 +15,7 @@ from windlass.cli.connection import connect, kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recorded_options
 from windlass.errors import ApiError, ForbiddenError, NotFoundError, WindlassError
-from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_stale, shortened
+from windlass.plugin.reports.comparing import compare_reports, describe_failure, is_stale, mark_stale, shortened
 from windlass.version import describe
 
 if TYPE_CHECKING:
@@ -111,6 +111,22 @@ def warn_about_findings(reports: Sequence[Obj]) -> None:
     """Print the failed plugins and the differences between processes."""
     for finding in compare_reports(reports):
         click.echo(f"warning: {_one_line(finding.describe())}", err=True)
+
+
+def failure_rows(reports: Sequence[Obj], name: str) -> Iterator[tuple[str, str, str]]:
+    """Yield the process, the time and the description of each failure of one plugin."""
+    for report in reports:
+        spec = report["spec"]
+        process = _one_line(f"{spec['process']} {spec['instance']}")
+        for plugin in spec.get("plugins") or ():
+            if plugin["name"] != name or plugin["state"] not in ("loaded", "failed"):
+                continue
+            failures = plugin.get("failures") or ()
+            reason = plugin.get("reason")
+            if reason and all(failure["message"] != reason for failure in failures):
+                yield process, "-", _one_line(reason)
+            for failure in failures:
+                yield process, failure.get("since", "-"), _one_line(describe_failure(failure))
 
 
 def add_to_status(report: "StatusReport", reports: Sequence[Obj]) -> None:

@@ -9,6 +9,8 @@ from functools import cache
 from prometheus_client import Counter, Histogram
 
 from windlass.aio import yield_to_loop
+from windlass.boundary.callbacks import guarded_reconcile
+from windlass.boundary.escapes import contained
 from windlass.client.queue_metrics import QUEUE_SECONDS, QUEUES, WORK_SECONDS
 from windlass.client.workqueue import WorkQueue
 from windlass.errors import ApiError, ConflictError
@@ -36,17 +38,23 @@ async def reconcile_loop(queue: WorkQueue, reconcile: Reconcile, *, controller: 
     RECONCILE_SECONDS.labels(controller)
     for result in RESULTS:
         RECONCILES.labels(controller, result)
+    reconcile = guarded_reconcile(f"{controller} reconcile", reconcile)
     with QUEUES.exporting(queue, controller):
         async with asyncio.TaskGroup() as group:
             group.create_task(queue.run())
             for _ in range(workers):
-                group.create_task(_work(queue, reconcile, controller))
+                group.create_task(work(queue, reconcile, controller))
 
 
-async def _work(queue: WorkQueue, reconcile: Reconcile, controller: str) -> None:
+async def work(
+    queue: WorkQueue, reconcile: Reconcile, controller: str, is_needed: Callable[[], bool] = lambda: True
+) -> None:
+    """Be one of a queue's workers, until cancelled or until `is_needed` returns False between two keys."""
     waited = QUEUE_SECONDS.labels(controller)
     worked = WORK_SECONDS.labels(controller)
     for count in itertools.count(1):
+        if not is_needed():
+            return
         key = await queue.get()
         waited.observe(queue.last_wait_seconds)
         began = time.perf_counter()
@@ -62,7 +70,7 @@ async def _work(queue: WorkQueue, reconcile: Reconcile, controller: str) -> None
 async def reconcile_once(queue: WorkQueue, reconcile: Reconcile, key: str, controller: str) -> None:
     """Reconcile one key, and requeue it if necessary. Raises only on cancellation."""
     try:
-        with _duration_metric(controller).time():
+        with _duration_metric(controller).time(), contained():
             again = await reconcile(key)
     except ConflictError as error:
         RECONCILES.labels(controller, "conflict").inc()

@@ -94,6 +94,14 @@ class PluginsConfig:
     disabled: tuple[str, ...] = field(
         default=(), metadata={"description": "Single registrations that are not used, such as `controllers/job`."}
     )
+    slow_seconds: float = field(
+        default=30.0,
+        metadata={"description": "Time after which a third-party handler or driver call is reported. It continues."},
+    )
+    interrupt_seconds: float = field(
+        default=50.0,
+        metadata={"description": "Time after which third-party code that blocks a process is interrupted. 0 is never."},
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,13 +118,16 @@ def is_string_list(value: Any) -> bool:
 
 
 _PLUGIN_NAMES = (is_string_list, "a list of plugin names")
+_SECONDS = (lambda value: type(value) in (int, float) and value > 0, "a positive number, without quotes")
 _PLUGINS_KEYS: Mapping[str, tuple[Callable[[Any], bool], str]] = {
     "required": _PLUGIN_NAMES,
     "blocked": _PLUGIN_NAMES,
     "allowed": _PLUGIN_NAMES,
     "built_in": _PLUGIN_NAMES,
     "on_contract_error": (lambda value: value in ("fail", "skip"), '"fail" or "skip"'),
-    "deadline_seconds": (lambda value: type(value) in (int, float) and value > 0, "a positive number, without quotes"),
+    "deadline_seconds": _SECONDS,
+    "slow_seconds": _SECONDS,
+    "interrupt_seconds": (lambda value: type(value) in (int, float) and value >= 0, "0 or more, without quotes"),
     "config": (lambda value: isinstance(value, dict), "a table: write [plugins.config.NAME]"),
     "directories": (is_string_list, "a list of directories"),
     "allow_deprecated": _PLUGIN_NAMES,

@@ -172,13 +172,12 @@ async def run_until_signal(options: ManagerOptions) -> None:
     try:
         async with _serving(options, manager, client) as ports:
             log.info("manager_started", **ports)
-            on_stall = partial(plugins.note_failure, hangs=True)
             calm_collector()
             startup = plugins.start(PROCESS, lambda: client)
             clock = SystemClock()
             host = socket.gethostname() if options.secure_address in ("", "0.0.0.0", "::") else options.secure_address  # noqa: S104
             report = publish_manager_report(plugins, f"{host}:{ports['port']}", client, clock)
-            with watched_loop(plugins.owner_of, on_stall):
+            with watched_loop(plugins):
                 failover = Failover(transport, clock)
                 manager.elector.extend_while(failover.is_single_server)
                 root_ca = _follow_root_ca(manager, options.kubeconfig, clock)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from prometheus_client import Counter
 
+from windlass.boundary.escapes import in_own_task
 from windlass.clock import Clock
 from windlass.logs import get_logger
 
@@ -45,7 +46,7 @@ class Supervisor:
             began = self._clock.monotonic()
             state.running = True
             try:
-                await start()
+                await in_own_task(start)
                 state.last_error = "exited unexpectedly"
                 log.error("loop_ended", loop=name)
             except Exception as error:  # isolation: whatever breaks one controller must not stop the others

@@ -125,6 +125,6 @@ def named_failure(subject: str) -> Iterator[None]:
         yield
     except WindlassError:
         raise
-    except (Exception, SystemExit) as error:
+    except Exception as error:
         origin = "".join(f" ({note})" for note in getattr(error, "__notes__", ()))
         raise PluginError(f"{subject} failed: {type(error).__name__}: {error}{origin}") from error

@@ -1,13 +1,20 @@
 """Call the steps of plugins' restore rules."""
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from pkgutil import resolve_name
 from typing import Any
 
+from windlass.boundary.calls import Boundary, Errors
+from windlass.errors import PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass.plugin.loading.manager import PluginManager
+
+STEPS = ("save", "keep", "forget_machines", "silence", "load")
+ERRORS = Errors(expected=(PluginError,), unchanged=(Exception,), raised=PluginError)
 
 
 def rules_of(plugins: PluginManager) -> list[RestoreRules]:
@@ -16,10 +23,26 @@ def rules_of(plugins: PluginManager) -> list[RestoreRules]:
     for owned in plugins.drivers(hookspecs.register_restore_rules).values():
         rules: object = owned.value
         if isinstance(rules, RestoreRules):
-            found.append(rules)
+            is_third_party = plugins.records[owned.owner].is_third_party
+            found.append(_guarded(rules, plugins.calls_of(owned.owner)) if is_third_party else rules)
         else:
             plugins.records[owned.owner].fail(f"register_restore_rules must return RestoreRules, got {rules!r:.100}")
     return found
+
+
+def _guarded(rules: RestoreRules, boundary: Boundary) -> RestoreRules:
+    steps: dict[str, Any] = {
+        name: partial(_call_guarded, boundary, rules, name) for name in STEPS if getattr(rules, name) is not None
+    }
+    return replace(rules, **steps)
+
+
+def _call_guarded(boundary: Boundary, rules: RestoreRules, step: str, argument: object) -> Any:
+    with boundary.guard(f"restore_rules/{rules.name} {step}", ERRORS) as call:
+        call.report_if_slow()
+        result = call_step(getattr(rules, step), argument)
+        # `save` is usually a generator, which runs only now.
+        return [(name, bytes(content)) for name, content in result] if step == "save" else None
 
 
 def call_step(step: Callable[[Any], Any] | str, argument: object) -> Any:

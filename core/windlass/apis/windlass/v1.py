@@ -15,6 +15,15 @@ from windlass.errors import FieldError
 OPENAPI_PREFIX = "dev.windlass.v1"
 
 
+class PluginFailure(ObjectSchema):
+    """A call into a plugin that has failed, or that is overdue."""
+
+    call = Str("Name of the handler or method.", required=True)
+    subject = Str("Object that the call was for, if any.")
+    message = Str("What went wrong.", required=True)
+    since = Time("Time of the first failure.")
+
+
 class ReportedPlugin(ObjectSchema):
     """One plugin of a process."""
 
@@ -24,6 +33,7 @@ class ReportedPlugin(ObjectSchema):
     version = Str("Version of that package.")
     reason = Str("Why the plugin is not loaded, or the last error of a loaded plugin.")
     drivers = ListOf("Registrations that the process uses, such as `runtimes/docker`.", Str(""))
+    failures = ListOf("The latest calls that are overdue, or have failed in the last hour.", PluginFailure)
     from_cluster = Bool("Whether it was installed with `windlass plugins install --cluster`.")
 
 

@@ -4,20 +4,21 @@ Entering and leaving each have the plugins' `deadline_seconds`. A wrapper must k
 and resourceVersion.
 """
 
-import asyncio
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import fields
 from typing import Any
 
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
-from windlass.errors import ApiError
+from windlass.boundary.calls import Errors, PluginCallError
 from windlass.plugin.apiserver import CommitWrapper, Write
 from windlass.plugin.isolation.guarding import PluginCalls
 
 IDENTITY = ("name", "namespace", "uid", "resourceVersion")
+AFTER_COMMIT = Errors(expected=(PluginCallError,))
+"""Not even an ApiError is a response, because the commit's outcome stands."""
 
 
 class GuardedWrapper:
@@ -30,10 +31,8 @@ class GuardedWrapper:
 
     def applies_to(self, kind: KindDefinition) -> bool:
         """See `CommitWrapper.applies_to`."""
-        try:
+        with self._calls.guard("applies_to"):
             return bool(self._wrapper.applies_to(kind))
-        except (Exception, SystemExit) as error:
-            raise self._failure("applies_to", error, timed_out=False) from error
 
     @asynccontextmanager
     async def wrap(self, write: Write) -> AsyncIterator[None]:
@@ -53,16 +52,10 @@ class GuardedWrapper:
         await self._leave(entered, None)
 
     async def _enter(self, entered: AsyncExitStack, write: Write) -> None:
-        timeout = asyncio.timeout(self._deadline_seconds)
-        try:
-            async with timeout:
-                manager = self._wrapper.wrap(write)
-                if manager is not None:
-                    await entered.enter_async_context(manager)
-        except ApiError:
-            raise
-        except (Exception, SystemExit) as error:
-            raise self._failure("wrap", error, timed_out=timeout.expired()) from error
+        with self._calls.guard("wrap") as call:
+            manager = self._wrapper.wrap(write)
+            if manager is not None:
+                await call.within(self._deadline_seconds, entered.enter_async_context(manager))
 
     def _checked_change(self, changed: Any, before: Obj) -> Obj:
         metadata = changed.get("metadata") if isinstance(changed, dict) else None
@@ -74,17 +67,13 @@ class GuardedWrapper:
     async def _leave(self, entered: AsyncExitStack, outcome: BaseException | None) -> None:
         """Show the plugin how the commit ended. Nothing that it does changes the response."""
         details = (None, None, None) if outcome is None else (type(outcome), outcome, outcome.__traceback__)
-        timeout = asyncio.timeout(self._deadline_seconds)
-        try:
-            async with timeout:
-                await entered.__aexit__(*details)
-        except (Exception, SystemExit) as error:  # noqa: BLE001 - isolation: the commit's outcome stands
-            if error is not outcome:
-                self._failure("wrap (after the commit)", error, timed_out=timeout.expired())
 
-    def _failure(self, step: str, error: BaseException, *, timed_out: bool) -> ApiError:
-        """Log and count a failure, and return the error that names the plugin."""
-        cause = (
-            f"timed out after {self._deadline_seconds:g} s" if timed_out else f"raised {type(error).__name__}: {error}"
-        )
-        return self._calls.failure(step.partition(" ")[0], f"{step} {cause}", error)
+        async def leave() -> None:
+            try:
+                await entered.__aexit__(*details)
+            except BaseException as error:
+                if error is not outcome:
+                    raise
+
+        with suppress(PluginCallError), self._calls.guard("wrap (after the commit)", AFTER_COMMIT) as call:
+            await call.within(self._deadline_seconds, leave())

@@ -17,10 +17,10 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from windlass.boundary.calls import PLUGIN_FAILURES
 from windlass.errors import PluginError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.isolation.contracts import KINDS, describe_mismatch, is_plain
-from windlass.plugin.isolation.guarding import PLUGIN_FAILURES
 from windlass.plugin.isolation.peer import DRIVER, LostError, Peer, RemoteError
 from windlass.plugin.isolation.startup import interpreter
 from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, reject_reference

@@ -1,4 +1,4 @@
-"""Call third-party code in a separate thread, with a deadline, and attribute its failures to the plugin.
+"""Call third-party code with a deadline, synchronous code in a separate thread.
 
 Built-in plugins are called directly. Third-party code may block, spin, raise SystemExit or never return. Its caller
 then gets an error that names the plugin, and other requests continue. A plugin that hangs is not called again until its
@@ -13,19 +13,18 @@ import inspect
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
+from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
-from prometheus_client import Counter
-
 from windlass.apimachinery.meta import deep_copy_json
-from windlass.errors import ApiError, InternalServerError
+from windlass.boundary.calls import PLUGIN_FAILURES, Boundary, Errors
+from windlass.boundary.escapes import describe
+from windlass.errors import ApiError, InternalServerError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.admission import AdmissionRequest
 
-PLUGIN_FAILURES = Counter(
-    "windlass_plugin_failures", "Plugin calls that raised an exception or timed out.", ["plugin", "hook"]
-)
+SCHEDULER_ERRORS = Errors(expected=(WindlassError,))
 log = get_logger(__name__)
 
 
@@ -33,13 +32,14 @@ class PluginHungError(InternalServerError):
     """A plugin did not return within its deadline, or has not returned from an earlier call."""
 
 
-class PluginCalls:
-    """Guards the calls of one plugin. `on_failure` gets the reason of each failure, and whether the plugin hangs."""
+class PluginCalls(Boundary):
+    """A plugin's boundary, with the calls that have its deadline."""
 
-    def __init__(self, name: str, deadline_seconds: float, on_failure: Callable[[str, bool], None]) -> None:
-        self.name = name
+    def __init__(
+        self, name: str, deadline_seconds: float, on_failure: Callable[[str, bool], None], **options: Any
+    ) -> None:
+        super().__init__(name, on_failure, **options)
         self._deadline = deadline_seconds
-        self._on_failure = on_failure
         self._hanging: _Call | None = None
         self._worker: _Worker | None = None
 
@@ -61,18 +61,8 @@ class PluginCalls:
 
         Raises the same errors as `call`.
         """
-        timeout = asyncio.timeout(self._deadline)
-        try:
-            async with timeout:
-                result = await function(*arguments)
-        except ApiError:
-            raise
-        except (Exception, SystemExit) as error:
-            if not timeout.expired():
-                raise self.failure(hook, f"{hook} raised {type(error).__name__}: {error}", error) from error
-        if timeout.expired():  # also if the plugin has suppressed the cancellation
-            raise self.failure(hook, f"{hook} did not return within {self._deadline:g} s")
-        return result
+        with self.guard(hook) as call:
+            return await call.within(self._deadline, function(*arguments), "did not return within")
 
     def call_blocking(self, hook: str, function: Callable[..., Any], *arguments: Any) -> Any:
         """Call from synchronous code, and block until the result or the deadline. Raises the same errors as `call`."""
@@ -83,11 +73,6 @@ class PluginCalls:
         if not call.outcome:
             self._worker = None  # abandon the thread, which may still return
         return self._outcome(hook, call)
-
-    def failure(self, hook: str, why: str, cause: BaseException | None = None) -> InternalServerError:
-        """Log and count a failed call, and return the error to raise. Only the log has the text of `cause`."""
-        self._fail(hook, why, hangs=False, cause=cause)
-        return InternalServerError(f"plugin {self.name}: {why}")
 
     def _reject_while_hanging(self, hook: str) -> None:
         if self._hanging is None:
@@ -102,20 +87,14 @@ class PluginCalls:
         if not call.outcome:
             self._hanging = call
             why = f"{hook} did not return within {self._deadline:g} s"
-            self._fail(hook, why, hangs=True)
+            self.record(hook, why, hangs=True)
             raise PluginHungError(f"plugin {self.name}: {why}")
         value, error = call.outcome[0]
         if error is None:
             return value
         if isinstance(error, ApiError):
             raise error
-        why = f"{hook} raised {type(error).__name__}: {error}"
-        raise self.failure(hook, why, error) from error
-
-    def _fail(self, hook: str, why: str, *, hangs: bool, cause: BaseException | None = None) -> None:
-        PLUGIN_FAILURES.labels(self.name, hook).inc()
-        log.error("plugin_call_failed", plugin=self.name, hook=hook, reason=why, exc_info=cause)
-        self._on_failure(why, hangs)
+        raise self.failure(hook, f"{hook} raised {describe(error)}", error) from error
 
 
 class _Call:
@@ -192,19 +171,49 @@ class GuardedAdmission:
         request.old = deep_copy_json(request.old)  # it shares parts with other objects
         is_async = inspect.iscoroutinefunction(getattr(self._plugin, method, None))
         call = self._calls.call_async if is_async else self._calls.call
-        await call(method, lambda: getattr(self._plugin, method)(request))
+        result = await call(method, lambda: getattr(self._plugin, method)(request))
+        if inspect.isawaitable(result):  # as from a decorator that is not `async def`; the check has not run yet
+            await self._calls.call_async(method, lambda: result)
 
 
 class GuardedMethods:
-    """A proxy that applies the deadline to a plugin's synchronous methods, and forwards its other attributes."""
+    """A scheduler plugin. Its synchronous methods have the deadline. The others may wait, as `permit` does."""
 
     def __init__(self, plugin: Any, calls: PluginCalls) -> None:
         self._plugin = plugin
         self._calls = calls
 
     def __getattr__(self, name: str) -> Any:
-        """Return the plugin's attribute, a synchronous method with its guard."""
+        """Return the plugin's attribute, a method with its guard."""
         found = getattr(self._plugin, name)
-        if not callable(found) or inspect.iscoroutinefunction(found):
-            return found
-        return lambda *arguments: self._calls.call_blocking(name, found, *arguments)
+        if inspect.iscoroutinefunction(found):
+            return partial(self._await, name, found)
+        if name == "events_to_register":
+            return self._events_to_register
+        if callable(found):
+            return partial(self._calls.call_blocking, name, found)
+        return found
+
+    def report_failure(self, method: str, problem: str) -> None:
+        """Record a result that the scheduler has rejected."""
+        self._calls.record(method, f"{method} {problem}")
+
+    def _events_to_register(self) -> list[Any]:
+        def events() -> list[Any]:
+            return [self._with_guarded_hint(event) for event in self._plugin.events_to_register()]
+
+        found: list[Any] = self._calls.call_blocking("events_to_register", events)
+        return found
+
+    def _with_guarded_hint(self, event: Any) -> Any:
+        def hint(*arguments: Any) -> Any:
+            with self._calls.guard("queueing_hint"):
+                return event.queueing_hint(*arguments)
+
+        return event._replace(queueing_hint=hint) if getattr(event, "queueing_hint", None) else event
+
+    async def _await(self, name: str, method: Callable[..., Awaitable[Any]], *arguments: Any) -> Any:
+        with self._calls.guard(name, SCHEDULER_ERRORS) as call:
+            if name != "permit":
+                call.report_if_slow()
+            return await method(*arguments)

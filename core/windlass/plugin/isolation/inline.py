@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from windlass.apimachinery.scheme import KindDefinition, Strategy
-from windlass.errors import ApiError
+from windlass.boundary.calls import Errors
 from windlass.plugin.interfaces.authn import Attributes, Credentials, Decision, ObjectReader, UserInfo
 from windlass.plugin.introspection import methods_of
 from windlass.plugin.isolation.guarding import PluginCalls
@@ -36,17 +36,13 @@ def _named(
     calls: PluginCalls, hook: str, function: Callable[..., Any], result: Any = object, *, shows_text: bool = True
 ) -> Callable[..., Any]:
     """Return `function` with errors that name its plugin. An ApiError passes through. `result` is the expected type."""
+    errors = Errors(shows_text=shows_text)
 
     def call(*arguments: Any, **named: Any) -> Any:
-        try:
+        with calls.guard(hook, errors) as running:
             value = function(*arguments, **named)
-        except ApiError:
-            raise
-        except (Exception, SystemExit) as error:
-            text = f": {error}" if shows_text else ""
-            raise calls.failure(hook, f"{hook} raised {type(error).__name__}{text}", error) from error
-        if not isinstance(value, result):
-            raise calls.failure(hook, f"{hook} returned an invalid result of type {type(value).__name__}")
+            if not isinstance(value, result):
+                raise running.fail(f"returned an invalid result of type {type(value).__name__}")
         return value
 
     return call

@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
+from windlass.boundary.calls import Errors, PluginCallError
 from windlass.errors import ApiError
 from windlass.plugin.apiserver import KindTable, RemoteVersion
 from windlass.plugin.isolation.guarding import PluginCalls
@@ -42,9 +43,9 @@ class GuardedKindSource:
         if not hasattr(self._source, method):
             return []
         try:
-            items = list(getattr(self._source, method)(*arguments))
-        except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
-            self._calls.failure(method, f"{method} raised {type(error).__name__}: {error}", error)
+            with self._calls.guard(method, Errors(expected=(PluginCallError,))):
+                items = list(getattr(self._source, method)(*arguments))
+        except PluginCallError:
             return []
         if not all(isinstance(item, item_type) for item in items):
             self._calls.failure(method, f"{method} must return a list of {item_type.__name__}")

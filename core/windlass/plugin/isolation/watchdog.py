@@ -1,7 +1,7 @@
 """Detect a blocked event loop, and name the plugin that blocks it.
 
-Code in the loop cannot be interrupted, but another thread can read its stack. The stall is logged and counted. A
-blocked manager stops renewing its Lease, so another one becomes the leader.
+Another thread reads the loop's stack, and the stall is logged and counted. A blocked manager stops renewing its Lease,
+so another one becomes the leader. A plugin that keeps blocking is interrupted; see `windlass.boundary.interrupting`.
 """
 
 import asyncio
@@ -14,10 +14,13 @@ from typing import TYPE_CHECKING
 
 from prometheus_client import Counter
 
+from windlass.boundary.interrupting import Interrupter
 from windlass.logs import get_logger
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from windlass.plugin.loading.manager import PluginManager
 
 STALL_SECONDS = 5.0
 STACK_LINES = 6
@@ -31,11 +34,17 @@ class LoopWatchdog:
     """Watches the loop of the thread that creates it. `owner_of` returns a module's plugin, or '' if it has none."""
 
     def __init__(
-        self, owner_of: Callable[[str], str], on_stall: Callable[[str, str], None], seconds: float = STALL_SECONDS
+        self,
+        owner_of: Callable[[str], str],
+        on_stall: Callable[[str, str], None],
+        seconds: float = STALL_SECONDS,
+        *,
+        interrupt_seconds: float = 0.0,
     ) -> None:
         self._owner_of = owner_of
         self._on_stall = on_stall
-        self._seconds = seconds
+        self._seconds = min(seconds, interrupt_seconds / 2) if interrupt_seconds else seconds
+        self._interrupter = Interrupter(owner_of, interrupt_seconds)
         self._loop = asyncio.get_running_loop()
         self._thread_id = threading.get_ident()
         self._stopped = threading.Event()
@@ -60,7 +69,7 @@ class LoopWatchdog:
                 return  # the loop has been closed
             if not self._turned.wait(self._seconds):
                 self._report()
-                self._turned.wait()
+                self._interrupter.wait(self._turned, self._seconds)
 
     def _report(self) -> None:
         frame = sys._current_frames().get(self._thread_id)  # noqa: SLF001 - the documented way to see another thread
@@ -84,9 +93,9 @@ def _place(frame: FrameType) -> str:
 
 
 @contextmanager
-def watched_loop(owner_of: Callable[[str], str], on_stall: Callable[[str, str], None]) -> "Iterator[None]":
+def watched_loop(plugins: "PluginManager") -> "Iterator[None]":
     """Watch the running loop for the duration of the context."""
-    watchdog = LoopWatchdog(owner_of, on_stall)
+    watchdog = LoopWatchdog(plugins.owner_of, plugins.note_stall, interrupt_seconds=plugins.interrupt_seconds)
     watchdog.start()
     try:
         yield

@@ -4,46 +4,58 @@ Built-in drivers are called directly. See `windlass.plugin.isolation` for the gu
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import is_dataclass, replace
 from functools import partial
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from windlass.apimachinery.scheme import KindDefinition
+from windlass.boundary.calls import Errors
+from windlass.boundary.interrupting import Interrupter
 from windlass.config import PluginsConfig
-from windlass.errors import ConfigError, PluginError
+from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.building import context_for, let_yaml_dump_contexts
 from windlass.plugin.contexts import DriverContext
-from windlass.plugin.isolation.guarding import GuardedAdmission, GuardedMethods, PluginCalls
-from windlass.plugin.isolation.inline import NamedAuthenticator, NamedAuthorizer, named_kind, translated_kind
+from windlass.plugin.isolation.guarding import PluginCalls
+from windlass.plugin.isolation.guards import GUARDS
+from windlass.plugin.isolation.inline import named_kind, translated_kind
 from windlass.plugin.isolation.startup import call_with_deadline
 from windlass.plugin.loading.contract import HOST_DRIVERS, protocol_mismatch
-from windlass.plugin.loading.records import PluginRecord, PluginState
+from windlass.plugin.loading.records import PluginRecord, PluginState, label
 from windlass.plugin.loading.sections import Sections
+from windlass.plugin.loading.selection import full_name
 from windlass.plugin.registration import DriverRegistration, builder_of
 
-GUARDS: Mapping[str, Callable[[Any, PluginCalls], Any]] = {
-    hookspecs.register_admission_plugins.__name__: GuardedAdmission,
-    hookspecs.register_scheduler_plugins.__name__: GuardedMethods,
-    hookspecs.register_authenticators.__name__: NamedAuthenticator,
-    hookspecs.register_authorizers.__name__: NamedAuthorizer,
+BUILD_ERRORS = Errors(expected=(WindlassError,), unchanged=(Exception,), raised=PluginError)
+CHECKED = HOST_DRIVERS | {
+    hookspecs.register_admission_plugins.__name__,
+    hookspecs.register_scheduler_plugins.__name__,
+    hookspecs.register_authenticators.__name__,
+    hookspecs.register_authorizers.__name__,
 }
+"""The hooks whose `build` may also be called with a plain mapping, to which the plugin's section is added."""
 log = get_logger(__name__)
 
 
 class Containment:
     """Wraps the registrations of third-party plugins."""
 
-    def __init__(self, config: PluginsConfig, sections: Sections) -> None:
+    def __init__(self, config: PluginsConfig, sections: Sections, owner_of: Callable[[str], str]) -> None:
+        self._owner_of = owner_of
         self._config = config
         self._sections = sections
 
     def calls_of(self, record: PluginRecord) -> PluginCalls:
         """Return a guard for calls into a plugin, which records their failures."""
         return PluginCalls(
-            record.name, self._config.deadline_seconds, lambda why, hangs: record.note_failure(why, hangs=hangs)
+            record.name,
+            self._config.deadline_seconds,
+            lambda why, hangs: record.note_failure(why, hangs=hangs),
+            failures=record.failures,
+            slow_seconds=self._config.slow_seconds,
+            is_built_in=not record.is_third_party,
         )
 
     def class_conforms(self, author: PluginRecord, hook: str, registration: Any) -> bool:
@@ -60,28 +72,43 @@ class Containment:
 
     def guard(self, author: PluginRecord, owner: PluginRecord, hook: str, registration: Any) -> Any:
         """Make a third-party registration check its driver and guard it. It gets the section of `owner`."""
-        guard = GUARDS.get(hook)
-        if author.is_third_party and isinstance(registration, KindDefinition):
+        if not author.is_third_party:
+            return registration
+        if isinstance(registration, KindDefinition):
             kind, mistakes = translated_kind(registration)
             author.note_mistakes(mistakes)
             return named_kind(kind, self.calls_of(author))
-        if not author.is_third_party or (guard is None and (hook not in HOST_DRIVERS or owner.isolated)):
+        if hook not in GUARDS or (hook in HOST_DRIVERS and owner.isolated) or not is_dataclass(registration):
             return registration
+        name = full_name(hook, label(registration))
 
-        def build(config: Mapping[str, Any]) -> Any:
-            try:
-                built = registration.build(self._driver_config(owner.name, hook, config))
-            except Exception as error:
-                error.add_note(f"from {author.title}")
-                raise
-            if built is not None:
-                mismatch = protocol_mismatch(hook, built)
-                if mismatch:
-                    author.fail(f"{hook}: {mismatch}", breaks_contract=True)
-                    raise PluginError(author.describe())
-            return built if built is None or guard is None else guard(built, self.calls_of(author))
+        def build(context: Any) -> Any:
+            if hook in CHECKED:
+                context = self._driver_config(owner.name, hook, context)
+            calls = self.calls_of(author)
+            built = self.build(author, name, partial(registration.build, context))
+            if built is None:
+                return None
+            mismatch = protocol_mismatch(hook, built)
+            if mismatch:
+                author.fail(f"{hook}: {mismatch}", breaks_contract=True)
+                raise PluginError(author.describe())
+            return GUARDS[hook](built, calls, name)
 
-        return replace(registration, build=build)
+        return replace(registration, build=build)  # type: ignore[type-var]
+
+    def build(self, author: PluginRecord, name: str, build: Callable[[], Any]) -> Any:
+        """Call a third party's `build`. An exception keeps its type, and a note names the plugin."""
+        try:
+            with self.calls_of(author).guard(f"{name} build", BUILD_ERRORS), self.interrupter().watching():
+                return build()
+        except Exception as error:
+            error.add_note(f"from {author.title}")
+            raise
+
+    def interrupter(self) -> Interrupter:
+        """Return what interrupts third-party code in the current thread."""
+        return Interrupter(self._owner_of, self._config.interrupt_seconds)
 
     def _driver_config(self, owner: str, hook: str, config: Mapping[str, Any]) -> dict[str, Any]:
         if isinstance(config, DriverContext):

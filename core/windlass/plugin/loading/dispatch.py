@@ -20,6 +20,8 @@ from typing import Any
 
 import pluggy
 
+from windlass.boundary.calls import PLUGIN_FAILURES, Boundary, Errors, PluginCallError
+from windlass.boundary.escapes import describe, in_own_task
 from windlass.errors import PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
@@ -58,6 +60,7 @@ class Startup:
 
     client: Callable[[], Any] = lambda: None
     section: Callable[[str], Mapping[str, Any]] = lambda _plugin: {}
+    boundary: Callable[[str], Boundary] = Boundary
     tasks: list[tuple[PluginRecord, Callable[[], Coroutine[Any, Any, None]]]] = field(default_factory=list)
 
     async def run(self) -> None:
@@ -65,9 +68,10 @@ class Startup:
 
         async def contain(record: PluginRecord, task: Callable[[], Coroutine[Any, Any, None]]) -> None:
             try:
-                await task()
-            except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
-                record.fail(f"on_startup raised {type(error).__name__}: {error}", trace=traceback.format_exc())
+                with self.boundary(record.name).guard("on_startup", Errors(expected=(PluginCallError,))):
+                    await in_own_task(task)
+            except PluginCallError as error:
+                record.fail(f"on_startup raised {describe(error.__cause__ or error)}", trace=traceback.format_exc())
 
         async with asyncio.TaskGroup() as group:
             for record, task in self.tasks:
@@ -239,7 +243,8 @@ class Dispatcher:
             result = call() if deadline_seconds is None else call_with_deadline(call, deadline_seconds)
         except BaseException as error:  # a plugin may raise anything, including SystemExit
             hung = isinstance(error, HungError)
-            reason = f"{hook} {error}" if hung else f"{hook} raised {type(error).__name__}: {error}"
+            reason = f"{hook} {error}" if hung else f"{hook} raised {describe(error)}"
+            PLUGIN_FAILURES.labels(record.name, hook).inc()
             self.trace(hook, record.name, started, reason)
             if hook == hookspecs.register_config_schema.__name__:  # the plugin must not run with unchecked settings
                 raise PluginError(f"plugin {record.name}: {reason}") from error

@@ -76,7 +76,7 @@ class PluginManager:
         self._required: dict[str, Mapping[str, Sequence[Sequence[str]]]] = {}
         self._selection_mistakes: dict[str, Sequence[str]] = {}
         self._sections = Sections(self.config.config, self._loaded, self._dispatcher.config_schema)
-        self._containment = Containment(self.config, self._sections)
+        self._containment = Containment(self.config, self._sections, self.owner_of)
 
     def load(self, sources: Iterable[Source] | None = None) -> None:
         """Load the given plugins, by default every entry point and plugin file. Failures are raised by `check`."""
@@ -135,7 +135,7 @@ class PluginManager:
 
     def start(self, process: str, client: "Callable[[], Client | None]") -> Startup:
         """Call `on_startup`, and `client` if a plugin takes one. Await the result's `run` while the process runs."""
-        startup = self._dispatcher.startup = Startup(client, self.section)
+        startup = self._dispatcher.startup = Startup(client, self.section, self.calls_of)
         self.notify(hookspecs.on_startup, process=process)
         return startup
 
@@ -262,7 +262,7 @@ class PluginManager:
 
     def build(self, hook: Callable[[], Sequence[Any]], owned: Owned[Any], services: Mapping[str, Any]) -> Any:
         """Call a registration's `build` with the hook's context, which has its plugin's section and the services."""
-        if any(record.is_third_party for record in self._loaded.values()):
+        if self.has_third_parties:
             let_yaml_dump_contexts()
         return owned.value.build(context_for(hook.__name__, self.section(owned.owner), services))
 
@@ -321,6 +321,21 @@ class PluginManager:
     def note_failure(self, plugin: str, reason: str, *, hangs: bool) -> None:
         """Record why a call into a loaded plugin failed. A plugin that hangs becomes `failed`."""
         self.records[plugin].note_failure(reason, hangs=hangs)
+
+    def note_stall(self, plugin: str, reason: str) -> None:
+        """Record that a plugin has blocked the event loop. It becomes `failed`."""
+        self.records[plugin].failures.add("event loop", "", reason)
+        self.note_failure(plugin, reason, hangs=True)
+
+    @property
+    def has_third_parties(self) -> bool:
+        """Whether a third-party plugin is loaded."""
+        return any(record.is_third_party for record in self._loaded.values())
+
+    @property
+    def interrupt_seconds(self) -> float:
+        """How long a plugin may block the event loop; 0 if there is no limit, or no plugin to interrupt."""
+        return self.config.interrupt_seconds if self.has_third_parties else 0.0
 
     def calls_of(self, plugin: str) -> PluginCalls:
         """Return a guard for calls into a plugin, which records their failures."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
+from windlass.boundary.failures import Failures
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.installation import MISSING_FILES, core_advice
@@ -31,7 +32,8 @@ class PluginRecord:
     `warnings` name the deprecated hooks that it uses and the built-ins that it overrides. `wraps` are the hooks for
     which it has a wrapper.
     `isolated` means that its drivers run in a separate process. `mistakes` do not keep it from loading.
-    `disabled` has the reason for each registration that is not in `drivers`.
+    `disabled` has the reason for each registration that is not in `drivers`. `failures` are its recent calls that
+    failed or are overdue.
     """
 
     name: str
@@ -50,6 +52,7 @@ class PluginRecord:
     mistakes: list[str] = field(default_factory=list)
     disabled: dict[str, str] = field(default_factory=dict)
     spec_versions: tuple[int, ...] = (hookspecs.SPEC_VERSION,)
+    failures: Failures = field(default_factory=Failures, compare=False)
 
     @property
     def is_missing(self) -> bool:

@@ -93,7 +93,20 @@ def _error(plugin: Obj) -> str:
     reason = plugin.get("reason") or ""
     if plugin["state"] == "failed":
         return f"failed ({reason})"
-    return f"had an error ({reason})" if reason and plugin["state"] == "loaded" else ""
+    if plugin["state"] != "loaded":
+        return ""
+    errors = list(dict.fromkeys(map(describe_failure, plugin.get("failures") or ())))
+    if reason and reason not in errors:
+        errors.insert(0, reason)
+    if len(errors) > 1:
+        return f"had errors (the latest: {errors[-1]}; `windlass plugins info {plugin['name']}` lists more)"
+    return f"had an error ({errors[0]})" if errors else ""
+
+
+def describe_failure(failure: Obj) -> str:
+    """Return one of a reported plugin's `failures` as one phrase."""
+    subject = failure.get("subject")
+    return f"{subject}: {failure['message']}" if subject else str(failure["message"])
 
 
 def _states(peers: Mapping[str, Mapping[str, Obj]]) -> Iterator[Finding]:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import PLUGINREPORTS
 from windlass.apis.windlass.names import AGENT, report_name
+from windlass.boundary.failures import Failure
 from windlass.clock import Clock, housekeeping, rfc3339
 from windlass.errors import NotFoundError, WindlassError
 from windlass.logs import get_logger
@@ -30,6 +31,7 @@ AGENT_CHECK_SECONDS = 600.0
 """How often an agent reads its report, which may have been deleted or restored from a backup."""
 WITHDRAW_SECONDS = 1.0
 MAX_REASON_LENGTH = 300
+MAX_FAILURES = 10
 CONTROL_PLANE = {
     "apiserver": {
         "kinds",
@@ -75,9 +77,19 @@ def build_report(plugins: PluginManager, process: str, instance: str) -> Obj:
 
 def _entry(record: PluginRecord, drivers: list[str]) -> Obj:
     origin = {"distribution": record.distribution, "version": record.version} if record.is_third_party else {}
-    reason = record.reason.partition("\n")[0][:MAX_REASON_LENGTH].encode(errors="replace").decode()
-    entry = {"name": record.name, "state": record.state.value, **origin, "reason": reason, "drivers": drivers}
+    entry: Obj = {"name": record.name, "state": record.state.value, **origin, "reason": _shown(record.reason)}
+    entry["drivers"] = drivers
+    entry["failures"] = [_failure(failure) for failure in record.failures.current()[-MAX_FAILURES:]]
     return {key: value for key, value in entry.items() if value}
+
+
+def _failure(failure: Failure) -> Obj:
+    entry = {"call": _shown(failure.call), "message": _shown(failure.message), "since": rfc3339(failure.since)}
+    return entry | ({"subject": _shown(failure.subject)} if failure.subject else {})
+
+
+def _shown(text: str) -> str:
+    return text.partition("\n")[0][:MAX_REASON_LENGTH].encode(errors="replace").decode()
 
 
 async def publish_node_report(

@@ -11,6 +11,7 @@ from windlass.cli.local.output import warn
 from windlass.cli.local.preflight import AUTO
 from windlass.cli.local.recall import recall_plugins
 from windlass.config import load_config
+from windlass.boundary.escapes import contained, describe
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import silenced
 from windlass.plugin import hookspecs
@@ -190,13 +191,12 @@ class Drivers:
     def _call(self, name: str, function: Callable[[], T]) -> T:
         record = self.plugins.records[self._registered[name].owner]
         try:
-            return call_with_deadline(function, record.deadline(self.plugins.config.deadline_seconds))
+            with contained():
+                return call_with_deadline(function, record.deadline(self.plugins.config.deadline_seconds))
         except ConfigError:
             raise
-        except (Exception, SystemExit) as error:
-            raise PluginError(
-                f"{record.title}: the prerequisites of {name}: {type(error).__name__}: {error}"
-            ) from error
+        except Exception as error:
+            raise PluginError(f"{record.title}: the prerequisites of {name}: {describe(error)}") from error
 
 
 def drivers_of(cluster: Cluster) -> list[str]:

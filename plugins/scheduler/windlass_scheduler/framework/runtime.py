@@ -200,8 +200,16 @@ class Framework:
             problem=repr(problem),
             exc_info=cause,
         )
+        if isinstance(problem, str):
+            self._report_to_guard(plugin, extension_point, problem)
         reported = isinstance(problem, str | WindlassError)  # the guard of a third-party plugin already names it
         return PluginFailureError(plugin, extension_point, str(problem) if reported else repr(problem))
+
+    def _report_to_guard(self, plugin: str, extension_point: str, problem: str) -> None:
+        """Let the guard of a third-party plugin record an invalid result, which only the scheduler can recognize."""
+        for loaded in self._with("report_failure"):
+            if loaded.name == plugin:
+                loaded.plugin.report_failure(extension_point, problem)
 
     def _status(self, loaded: LoadedPlugin, extension_point: str, *arguments: Any) -> PluginStatus:
         status = self._call(loaded, extension_point, *arguments)

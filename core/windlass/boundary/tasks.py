@@ -1,0 +1,68 @@
+"""Keep the tasks that a plugin creates inside its boundary.
+
+`gather`, `wait_for` and task groups run a plugin's code in new tasks. A `SystemExit` there would stop the event loop
+before any caller could catch it. The task factory is installed by the first guarded call, so a process without
+third-party plugins has none.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine, Generator
+from contextlib import suppress
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+from windlass.boundary.escapes import BlockedError
+
+if TYPE_CHECKING:
+    from windlass.boundary.calls import Call
+
+CURRENT_CALL: ContextVar["Call | None"] = ContextVar("plugin_call", default=None)
+"""The call into a plugin that runs now, or that created the current task."""
+
+
+def contain_new_tasks() -> None:
+    """Install the task factory in the running loop, if there is one and it has no other factory."""
+    with suppress(RuntimeError):
+        loop = asyncio.get_running_loop()
+        if loop.get_task_factory() is None:
+            loop.set_task_factory(_create_task)
+
+
+def _create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> "asyncio.Task[Any]":
+    call = CURRENT_CALL.get()
+    if call is not None and asyncio.iscoroutine(coroutine):
+        coroutine = _Contained(coroutine, call.raised)
+    if options.get("eager_start") is None:
+        options.pop("eager_start", None)  # uvloop passes it, and Python 3.11 does not know it
+    return asyncio.Task(coroutine, loop=loop, **options)
+
+
+class _Contained(Coroutine[Any, Any, Any]):
+    """Forwards each step. An `async def` would leave the coroutine unawaited if the task is cancelled at once."""
+
+    def __init__(self, coroutine: Any, on_escape: Callable[[BaseException], Exception]) -> None:
+        self._coroutine = coroutine
+        self._on_escape = on_escape
+
+    def send(self, value: Any) -> Any:
+        return self._step(self._coroutine.send, value)
+
+    def throw(self, *error: Any) -> Any:  # type: ignore[override]
+        return self._step(self._coroutine.throw, *error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        steps: Generator[Any, None, Any] = self._coroutine.__await__()
+        return steps
+
+    def __getattr__(self, name: str) -> Any:
+        """Let a task's `repr`, and libraries such as anyio, inspect the coroutine."""
+        return getattr(self._coroutine, name)
+
+    def _step(self, step: Callable[..., Any], *arguments: Any) -> Any:
+        try:
+            return step(*arguments)
+        except (SystemExit, BlockedError) as error:
+            raise self._on_escape(error) from error

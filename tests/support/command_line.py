@@ -34,7 +34,7 @@ class _Program:
     name = "windlass"
 
     def main(self, args, **_options):
-        with patch.object(sys, "argv", [self.name, *args]), patch.object(sys, "excepthook", sys.excepthook):
+        with patch.multiple(sys, argv=[self.name, *args], excepthook=sys.excepthook, executable=sys.executable):
             main()
 
 

@@ -36,7 +36,22 @@ def read_entries(path: Path | None = None) -> list[Entry]:
         raise ConfigError(f"{name} is damaged ({error}); delete it, and run `windlass restart`") from error
 
 
+def read_paths(path: Path) -> list[str]:
+    """Return the directories of the wheels that a file lists. Raises ConfigError."""
+    paths = [str(path.absolute().parent / name) for entry in read_entries(path) for name in entry["paths"]]
+    return list(dict.fromkeys(paths))
+
+
 def extend_path() -> None:
-    """Make the plugins importable. They come last, so that none can hide one of Windlass's own libraries."""
-    paths = [str(Path(os.environ[FILE_VARIABLE]).parent / path) for entry in read_entries() for path in entry["paths"]]
-    sys.path += [path for path in dict.fromkeys(paths) if path not in sys.path]
+    """Make the plugins importable, here and in children of `sys.executable`.
+
+    They come last, so that none can hide one of Windlass's own libraries.
+    """
+    name = os.environ.get(FILE_VARIABLE)
+    paths = read_paths(Path(name)) if name else []
+    if not name or not paths:
+        return
+    from windlass.config.helper_environment import use_helper_environment  # noqa: PLC0415 - slow, and rarely needed
+
+    sys.path += [path for path in paths if path not in sys.path]
+    use_helper_environment(Path(name), paths)

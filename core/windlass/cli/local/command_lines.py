@@ -1,6 +1,5 @@
 """The command lines of a local cluster's processes, and how they combine with the configuration file."""
 
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -8,8 +7,9 @@ from typing import Any
 from windlass.cli.local.cluster import LOOPBACK, LocalCluster
 from windlass.cli.local.datadir import DataDir
 from windlass.config import load_config
+from windlass.config.interpreter import OWN_PYTHON
 
-WINDLASS = (sys.executable, "-P", "-m", "windlass.cli")
+WINDLASS = (OWN_PYTHON, "-P", "-m", "windlass.cli")
 """-P keeps the working directory out of sys.path, where a file such as yaml.py would hide a library."""
 CLUSTER_CHOICES = frozenset(
     {"store", "runtime", "network", "node_name", "node_ip", "pod_cidr", "max_pods", "cluster_cidr", "service_cidr"}

@@ -4,14 +4,14 @@ An add-on's distribution has the same package as the full distribution. Installe
 and delete them when either distribution is uninstalled.
 """
 
-import sys
 from collections.abc import Iterable
 from importlib import metadata
 
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
 from windlass.plugin.loading.entry_points import PROJECT
 
-PIP = f"{sys.executable} -m pip"
+PIP = f"{OWN_PYTHON} -m pip"
 """The `pip` on the PATH usually belongs to another environment."""
 REINSTALL = (
     f"reinstall Windlass from its repository or wheel with `{PIP} install --force-reinstall --no-deps SOURCE`, "

@@ -3,7 +3,6 @@
 import asyncio
 import re
 import shlex
-import sys
 import time
 from collections.abc import Callable
 from functools import partial
@@ -20,6 +19,7 @@ from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.client.manifests import apply_manifests, raise_for_failures
 from windlass.client.rollout import wait_until_ready
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass_cluster.api import read_nodes
@@ -83,7 +83,7 @@ def _manifest_for_processes(node: str) -> bytes:
     pod["nodeSelector"] = {"kubernetes.io/hostname": node}
     (container,) = pod["containers"]
     container["image"] = "host"
-    container["command"] = [sys.executable, "-I", "-c"]
+    container["command"] = [OWN_PYTHON, "-I", "-c"]
     container["args"] = [PYTHON_SERVER]
     container["env"].append({"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}})
     del container["ports"]

@@ -1,6 +1,5 @@
 """Start, stop and restart this machine's member of the ensemble that Windlass runs."""
 
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,6 +11,7 @@ from windlass.cli.local.identities import certificate_seconds
 from windlass.cli.local.preflight import default_node_name, is_port_free
 from windlass.cli.local.processes.records import KEEPER_MODULE, ZOOKEEPER
 from windlass.cli.local.ready import wait_until
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError, StoreUnavailableError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
@@ -102,7 +102,7 @@ def _create_ensemble(member_dir: MemberDir, name: str, address: str) -> None:
 def _start_keeper(member_dir: MemberDir, processes: ProcessTable) -> None:
     if ZOOKEEPER not in processes.running():
         _check_ports(member_dir.member)
-    processes.start(ZOOKEEPER, [sys.executable, "-P", "-m", KEEPER_MODULE, str(member_dir.files.data_dir)])
+    processes.start(ZOOKEEPER, [OWN_PYTHON, "-P", "-m", KEEPER_MODULE, str(member_dir.files.data_dir)])
 
 
 def _wait_until_serving(member_dir: MemberDir, processes: ProcessTable) -> None:

@@ -1,13 +1,13 @@
 """The options of a local cluster's host agents."""
 
 import shlex
-import sys
 
 from windlass.cli.local.command_lines import Options
 from windlass.cli.local.datadir import DataDir
+from windlass.config.interpreter import OWN_PYTHON
 from windlass_cluster.cluster import Cluster
 
-ROTATION_HELPER = (sys.executable, "-P", "-m", "windlass_cluster.rotation")
+ROTATION_HELPER = (OWN_PYTHON, "-P", "-m", "windlass_cluster.rotation")
 
 
 def node_options(cluster: Cluster, data_dir: DataDir, name: str, address: str, pod_cidr: str) -> Options:

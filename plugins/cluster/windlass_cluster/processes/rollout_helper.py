@@ -1,13 +1,12 @@
 """The process that carries out a machine's part of a rollout. The supervisor restarts it until it has finished."""
 
-import sys
-
 from windlass.cli.local.datadir import DataDir
 from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE
+from windlass.config.interpreter import OWN_PYTHON
 from windlass_cluster.processes.table import ProcessTable
 
 HELPER = "rollout"
-HELPER_COMMAND = (sys.executable, "-X", "windlass_previous", "-P", "-m", "windlass_cluster.rollouts.machine")
+HELPER_COMMAND = (OWN_PYTHON, "-X", "windlass_previous", "-P", "-m", "windlass_cluster.rollouts.machine")
 """During an upgrade, `-X` selects the release that the machine had before."""
 GRACE_SECONDS = 5.0
 

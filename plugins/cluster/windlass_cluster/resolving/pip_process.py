@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tomllib
 from collections.abc import Sequence
 from contextlib import suppress
@@ -14,6 +13,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from windlass.cli import installing
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
 from windlass.plugin.hostfs.files import staging_directory
 from windlass_cluster.resolving.environments import Environment, python_version
@@ -91,7 +91,7 @@ class Pip:
 
     def _run(self, environment: Environment | None, action: str, *arguments: str) -> None:
         settings = json.dumps([self._location, environment["markers"] if environment else {}])
-        command = [sys.executable, "-P", "-c", LAUNCHER, settings, action, "--disable-pip-version-check", "--no-input"]
+        command = [OWN_PYTHON, "-P", "-c", LAUNCHER, settings, action, "--disable-pip-version-check", "--no-input"]
         try:
             done = subprocess.run(  # noqa: S603 - the user requested it
                 [*command, *self._options, *arguments],

@@ -29,13 +29,15 @@ def preview_directory(files: Mapping[str, bytes], store: str) -> Iterator[DataDi
 def using_plugins_of(data_dir: DataDir) -> Iterator[None]:
     """Let this process load a data directory's plugins. Afterwards, neither it nor its children find them."""
     path = list(sys.path)
-    variables = {name: os.environ.get(name) for name in (FILE_VARIABLE, PLUGINS_VARIABLE, INHERITED_VARIABLE)}
+    executable = sys.executable
+    variables = {name: os.environ.get(name) for name in (FILE_VARIABLE, PLUGINS_VARIABLE, INHERITED_VARIABLE, "PATH")}
     os.environ[FILE_VARIABLE] = str(data_dir.cluster_plugins.absolute())
     try:
         extend_path()
         yield
     finally:
         sys.path[:] = path
+        sys.executable = executable
         for name, value in variables.items():
             if value is None:
                 os.environ.pop(name, None)

@@ -7,12 +7,12 @@ import json
 import os
 import select
 import signal
-import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError
 
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
@@ -36,7 +36,7 @@ def check_python() -> None:
     """Raise ConfigError for a Python that was built for kernels too old to start and stop processes safely."""
     if not hasattr(os, "pidfd_open"):
         raise ConfigError(
-            f"{sys.executable} was built without os.pidfd_open, which is common with conda; create the virtual "
+            f"{OWN_PYTHON} was built without os.pidfd_open, which is common with conda; create the virtual "
             "environment with your distribution's Python (/usr/bin/python3 -m venv)"
         )
 

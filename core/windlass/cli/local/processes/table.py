@@ -1,7 +1,6 @@
 """Start and stop processes through the supervisor."""
 
 import os
-import sys
 import time
 import weakref
 from collections.abc import Mapping, Sequence
@@ -9,10 +8,11 @@ from collections.abc import Mapping, Sequence
 from windlass.cli.local.processes.control import REVISION, SOCKET, Control
 from windlass.cli.local.processes.location import record_location
 from windlass.cli.local.processes.records import ProcessRecord, Records, check_python, clean_environment, spawn
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import WindlassError
 
 SUPERVISOR = "supervisor"
-RUN_MODULE = (sys.executable, "-P", "-m")
+RUN_MODULE = (OWN_PYTHON, "-P", "-m")
 RESTART_LOOP = """
 resume=
 until "$@" $resume; do

@@ -8,6 +8,7 @@ from pathlib import Path, PurePosixPath
 
 import requests
 
+from windlass.config.helper_environment import WHEEL_SCRIPTS
 from windlass.files import atomic_file, make_directories, sync_directory, sync_file
 from windlass_cluster.rollouts.model import File, RolloutError
 
@@ -49,10 +50,11 @@ def _from_url(file: File) -> Iterator[bytes]:
         raise RolloutError(f"cannot download {file.name}: {error}") from error
 
 
-def unpack_wheel(wheel: Path, directory: Path) -> None:
+def unpack_wheel(wheel: Path, directory: Path, *, with_scripts: bool = False) -> None:
     """Write a wheel's importable files into a directory, as regular files. Raises RolloutError.
 
-    Scripts, headers and data files, which an installer would put elsewhere on the machine, are left out.
+    Headers and data files, which an installer would put elsewhere on the machine, are left out. So are scripts, unless
+    `with_scripts` puts them into the folder `WHEEL_SCRIPTS`.
     """
     try:
         with zipfile.ZipFile(wheel) as archive:
@@ -60,13 +62,14 @@ def unpack_wheel(wheel: Path, directory: Path) -> None:
                 raise RolloutError(f"{wheel.name} unpacks to more than {MAX_UNPACKED_BYTES >> 30} GiB")
             for member in archive.infolist():
                 parts = _destination(wheel, member)
-                if parts:
+                is_script = parts[:1] == (WHEEL_SCRIPTS,)
+                if parts and (with_scripts or not is_script):
                     path = directory.joinpath(*parts)
                     path.parent.mkdir(parents=True, exist_ok=True)
                     with archive.open(member) as source, path.open("wb") as target:
                         shutil.copyfileobj(source, target)
                     mode = member.external_attr >> 16  # ZIP keeps the Unix mode in the upper 16 bits
-                    path.chmod(0o755 if mode & 0o111 else 0o644)
+                    path.chmod(0o755 if is_script or mode & 0o111 else 0o644)
     except zipfile.BadZipFile as error:
         raise RolloutError(f"{wheel.name} is not a valid wheel: {error}") from error
 
@@ -78,6 +81,8 @@ def _destination(wheel: Path, member: zipfile.ZipInfo) -> tuple[str, ...]:
     if member.is_dir():
         return ()
     if len(path.parts) > 2 and path.parts[0].endswith(".data"):
+        if path.parts[1] == "scripts" and len(path.parts) == 3:
+            return (WHEEL_SCRIPTS, path.name)
         return path.parts[2:] if path.parts[1] in IMPORTABLE else ()
     return path.parts
 
@@ -87,7 +92,7 @@ def install_wheel(wheel: Path, directory: Path) -> None:
     unfinished = directory.with_suffix(".new")
     shutil.rmtree(unfinished, ignore_errors=True)
     make_directories(unfinished)
-    unpack_wheel(wheel, unfinished)
+    unpack_wheel(wheel, unfinished, with_scripts=True)
     for path in (*unfinished.rglob("*"), unfinished):
         if path.is_dir():
             sync_directory(path)

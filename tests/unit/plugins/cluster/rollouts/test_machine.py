@@ -196,6 +196,7 @@ def test_the_machines_file_overrides_the_clusters_section(tmp_path, monkeypatch)
     monkeypatch.setenv(NODE_VARIABLE, "skipped")
     assert load_config(None).plugins.blocked == ("sample",)
     monkeypatch.setattr(sys, "path", ["own"])
+    monkeypatch.setattr(sys, "executable", sys.executable)
     extend_path()
     assert sys.path == ["own", str(tmp_path / "wheels/1")]
 

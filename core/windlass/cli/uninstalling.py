@@ -1,40 +1,47 @@
 """What would break if a plugin's distribution were uninstalled."""
 
-import re
-from collections.abc import Collection, Sequence
+import sys
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from packaging.utils import canonicalize_name
+
 from windlass.apimachinery.scheme import Resource
 from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recorded_options
+from windlass.cli.machine_checks import selected_drivers
+from windlass.cli.machine_plugins import MachinePlugins
 from windlass.errors import NotFoundError, PluginError, WindlassError
 from windlass.plugin import hookspecs
+from windlass.plugin.files import module_name
+from windlass.plugin.introspection import REGISTERING_HOOKS
+from windlass.plugin.loading.dependencies import ATTRIBUTE, requirements_of
 from windlass.plugin.loading.installation import check_removable
 from windlass.plugin.loading.manager import PluginManager
-from windlass.plugin.loading.records import FILE, PluginState
+from windlass.plugin.loading.records import FILE, PluginState, label
+from windlass.plugin.loading.requirements import find_needs
+from windlass.plugin.loading.selection import full_name
+from windlass.plugin.loading.shared_modules import find_shared_modules
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
 
 
-def plugin_named(manager: PluginManager, name: str) -> str:
-    """Return a plugin of the third-party package with this name. A plugin's own name has priority."""
-    if name not in manager.records:
-        for record in manager.records.values():
-            if record.is_third_party and _normalized(record.distribution) == _normalized(name):
-                return record.name
-    return name
-
-
-def _normalized(distribution: str) -> str:
-    return re.sub(r"[-_.]+", "-", distribution).lower()
-
-
 def distribution_of(manager: PluginManager, name: str) -> str:
-    """Return the installed distribution of a plugin. Raises PluginError if there is none that is safe to uninstall."""
+    """Return the installed distribution that has this name, or a plugin of this name, which has priority.
+
+    Raises PluginError if there is none that is safe to uninstall.
+    """
     record = manager.records.get(name)
+    # A package has no record if another one has taken the names of its plugins.
+    package = MachinePlugins.of_config(manager.config).in_environment().get(canonicalize_name(name))
+    is_built_in = record is not None and not record.is_third_party
+    if (record is None or is_built_in) and package and package.is_third_party_plugin and package.distribution:
+        check_removable(name)
+        return package.distribution.name
     if record is None or not record.module:
         raise PluginError(f"no plugin named {name!r}; `windlass plugins list` shows them all")
     if not record.is_third_party:
@@ -52,6 +59,10 @@ def find_obstacles(
     found = [f"{name} is `required` in the configuration" for name in names if name in manager.config.required]
     sections = {manager.section_name(name) for name in names} & manager.config.config.keys()
     found += [f"the configuration has the section [plugins.config.{section}]" for section in sorted(sections)]
+    # A stopped cluster can be started with another runtime or network, but its objects are in its store.
+    options = recorded_options(data_dir)
+    needed = selected_drivers(manager.config, {"store": options.get("store", "")})
+    found += [f"the configuration selects {driver}" for driver in sorted(needed & _drivers_of(manager, names))]
     kinds = manager.registrations(hookspecs.register_kinds)
     found += [
         f"{name} is not loaded, so its kinds are unknown"
@@ -67,6 +78,74 @@ def find_obstacles(
     except WindlassError as error:
         return [*found, f"cannot check for {', '.join(resources)}: {error}"]
     return [*found, *stored]
+
+
+def find_dependents(
+    manager: PluginManager, machine: MachinePlugins, distribution: str, names: Collection[str]
+) -> list[str]:
+    """Return why other plugins of this machine need a distribution, whose plugins are `names`."""
+    name = canonicalize_name(distribution)
+    packages = machine.packages()
+    shared = find_shared_modules(machine.in_environment().values())
+    found = [f"{module}, which would be deleted" for module in shared if name in module.names]
+    if name in machine.from_cluster():  # that copy takes its place
+        return found
+    found += [str(need) for need in find_needs(packages, replaced=[name]) if need.name == name]
+    provided = {*names, *_drivers_of(manager, names)}
+    for other, needed in _declared_needs(manager):
+        if other not in names and needed in provided:
+            found.append(f"the plugin {other} needs {needed}")
+    return list(dict.fromkeys(found))
+
+
+def _declared_needs(manager: PluginManager) -> Iterator[tuple[str, str]]:
+    """Yield each loaded third-party plugin with each name in its `windlass_requires` and its `requires`."""
+    loaded = [name for name, record in manager.records.items() if record.state is PluginState.LOADED]
+    others = [name for name in loaded if manager.records[name].is_third_party]
+    for name in others:
+        module = sys.modules.get(module_name(manager.records[name].module))
+        for needed in getattr(module, ATTRIBUTE, ()):
+            yield name, needed
+    for hook in REGISTERING_HOOKS:
+        for owned in manager.registrations(hook, guarded=False):
+            if owned.owner in others:
+                for needed in requirements_of(owned.value):
+                    yield owned.owner, needed
+
+
+def _drivers_of(manager: PluginManager, names: Collection[str]) -> set[str]:
+    """Return the registrations of these plugins, apart from those whose names a built-in one then has again."""
+    found = set()
+    for hook in REGISTERING_HOOKS:
+        own = {label(owned.value) for owned in manager.registrations(hook, guarded=False) if owned.owner in names}
+        if own:
+            built_in = {label(value) for value in manager.built_in_registrations(hook)}
+            found |= {full_name(hook.__name__, name) for name in own - built_in}
+    return found
+
+
+def find_leftovers(manager: PluginManager, names: Collection[str], data_dir: DataDir) -> list[str]:
+    """Return what still refers to uninstalled plugins, without keeping a cluster from working."""
+    config = manager.config
+    drivers = {driver for name in names for driver in manager.records[name].drivers}
+    drivers |= {driver for name in names for driver in manager.records[name].disabled}
+    lists = {
+        "allowed": config.allowed or (),
+        "blocked": config.blocked,
+        "allow_deprecated": config.allow_deprecated,
+        "disabled": config.disabled,
+    }
+    found = [
+        f"[plugins] {key} still names {name}; remove it there"
+        for key, listed in lists.items()
+        for name in listed
+        if name in names or name in drivers
+    ]
+    options = recorded_options(data_dir)
+    for option, group in (("runtime", "runtimes"), ("network", "network_drivers")):
+        if f"{group}/{options.get(option)}" in drivers:
+            found.append(f"the cluster was started with --{option} {options[option]}; give `windlass up` another")
+    return found
 
 
 async def with_objects(client: "Client", resources: Sequence[Resource]) -> list[str]:

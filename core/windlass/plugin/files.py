@@ -46,6 +46,11 @@ def find_files(directories: Iterable[str]) -> list[PluginFile]:
     return [PluginFile(path) for path in found if not path.name.startswith("_")]
 
 
+def module_name(reference: str) -> str:
+    """Return the key in `sys.modules` of what `load_module` imports."""
+    return f"windlass_plugin_file_{Path(reference).stem}" if reference.endswith(SUFFIX) else reference
+
+
 def load_module(reference: str) -> ModuleType:
     """Import a module by its name, or a file by its path, under a name that clashes with no installed module."""
     extend_path()
@@ -54,7 +59,7 @@ def load_module(reference: str) -> ModuleType:
     path = Path(reference)
     if path.stat().st_mode & WORLD_WRITABLE:
         raise PluginError(f"{path} is world-writable; review its contents, then run `chmod o-w` on it")
-    name = f"windlass_plugin_file_{path.stem}"
+    name = module_name(reference)
     spec = spec_from_file_location(name, path)
     if spec is None or spec.loader is None:
         raise PluginError(f"{path} is not a Python file")

@@ -3,24 +3,30 @@
 import json
 import shlex
 import sys
-import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
+from packaging.utils import canonicalize_name
 
 from windlass.cli import cluster_plugins, installing, running_plugins
 from windlass.cli.alignment import align_rows
+from windlass.cli.driver_lacks import find_lacks
+from windlass.cli.install_review import Review
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins, recorded_options
+from windlass.cli.machine_checks import find_library_problems, find_unreadable_directories, selected_drivers
+from windlass.cli.machine_plugins import MachinePlugins, describe_unread
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
 from windlass.cli.scaffold import SUMMARIES, Scaffold
-from windlass.cli.uninstalling import distribution_of, find_obstacles, plugin_named
+from windlass.cli.uninstalling import distribution_of, find_dependents, find_leftovers, find_obstacles
 from windlass.config import load_config
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.config.option_files import read_options
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import silenced
@@ -158,7 +164,7 @@ def _disabled(status: dict[str, Any]) -> list[str]:
 )
 @click.argument("name")
 def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, name: str) -> None:
-    """Show the details of one plugin, including the traceback if it failed."""
+    """Show the details of one plugin, its recent failures in the cluster, and the traceback if it cannot be loaded."""
     inventory = _loaded(recall_plugins(data_dir, config_path)).inventory()
     cluster_plugins.add_to_inventory(inventory, data_dir, kubeconfig)
     found = next((p for p in inventory if p["metadata"]["name"] == name), None)
@@ -181,6 +187,10 @@ def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, n
         ("On the cluster", status.get("cluster", {}).get("summary", "-")),
     ):
         click.echo(f"{key + ':':<20}{value}")
+    failures = list(running_plugins.failure_rows(running_plugins.read_reports(data_dir, kubeconfig), name))
+    if failures:
+        click.echo()
+        _show([("PROCESS", "SINCE", "FAILURE"), *failures])
     if status["traceback"]:
         click.echo(f"\n{status['traceback']}")
 
@@ -199,27 +209,54 @@ def check(data_dir: DataDir, config_path: Path | None) -> None:
     Third-party drivers, controllers and scheduler plugins are built and checked against their Protocols.
     None is started.
 
+    Also checks that the installed libraries suit Windlass and every plugin, and that third-party runtimes have their
+    programs.
+
     Without --plugins-dir, the local cluster's plugin directories and configuration file are checked too.
     """
     warned: set[str] = set()
-    if config_path is None and not plugins_dirs_now() and recorded_options(data_dir).get("config"):
-        _check_with(None, warned)  # the cluster's file may leave out plugins that are installed
-    manager = _check_with(_recall_unless_chosen(data_dir, config_path), warned)
+    limitation = _describe_defaults(data_dir) if config_path is None else ""
+    options = {} if plugins_dirs_now() else recorded_options(data_dir)
+    if config_path is None and options.get("config"):
+        _check_with(None, warned, options)  # the cluster's file may leave out plugins that are installed
+    manager = _check_with(_recall_unless_chosen(data_dir, config_path), warned, options)
+    if limitation:
+        click.echo(limitation, err=True)
     click.echo(f"{len(manager.records)} plugins, nothing wrong")
 
 
-def _check_with(config_path: Path | None, warned: set[str]) -> PluginManager:
-    """Return a configuration's plugins, or raise PluginError. `warned` collects the warnings, to print each once."""
+def _describe_defaults(data_dir: DataDir) -> str:
+    """Return a line about why no cluster's configuration is checked, or ''."""
+    defaults = "only the default configuration was checked"
+    if plugins_dirs_now():
+        return f"note: {defaults}, because a plugins directory is given; pass --config for another"
+    if unread := describe_unread(data_dir):
+        return f"warning: {defaults}: {unread}"
+    if recorded_options(data_dir):
+        return ""
+    advice = "pass --config or --data-dir, or run this command as the cluster's user"
+    return f"note: {defaults}, because {data_dir.root} has no cluster; {advice}"
+
+
+def _check_with(config_path: Path | None, warned: set[str], options: Mapping[str, Any]) -> PluginManager:
+    """Return a configuration's plugins, or raise PluginError.
+
+    `warned` collects the warnings, to print each once. `options` are those of the local cluster.
+    """
     manager = _loaded(config_path)
-    problems = find_problems(manager)
+    problems = [*find_library_problems(manager), *find_problems(manager)]
+    warnings = find_unreadable_directories(manager.config.directories)
+    selected = selected_drivers(manager.config, options)
+    for lack in find_lacks(manager):
+        is_error = lack.is_fatal and lack.driver in selected
+        (problems if is_error else warnings).append(lack.description)
     for command in process_commands(manager).values():
         read_options(command, config_path)
-    for record in manager.records.values():
-        for warning in record.warnings:
-            line = f"warning: {record.title}: {warning}"
-            if line not in warned:
-                click.echo(line, err=True)
-                warned.add(line)
+    warnings += [f"{record.title}: {warning}" for record in manager.records.values() for warning in record.warnings]
+    for warning in warnings:
+        if warning not in warned:
+            warn(warning)
+            warned.add(warning)
     for problem in problems:
         click.echo(problem, err=True)
     if problems:
@@ -289,7 +326,7 @@ def new(kind: str, directory: Path, name: str) -> None:
         click.echo(f"warning: {needs_full_install(f'a project of type {kind}')}", err=True)
     project = shlex.quote(str(directory / name))
     # Most installations put only `windlass` on the PATH, so a plain `pytest` is missing or cannot import Windlass.
-    python = shlex.quote(sys.executable)
+    python = shlex.quote(OWN_PYTHON)
     click.echo(f"\ncd {project} && windlass plugins install --editable '.[test]' && {python} -m pytest")
 
 
@@ -299,21 +336,34 @@ def new(kind: str, directory: Path, name: str) -> None:
 def install(requirements: Sequence[str]) -> None:
     """Install plugin packages into Windlass's environment and check them. Accepts pip's options.
 
-    Uses uv if the environment has no pip, as after `uv tool install`.
+    Installs nothing if that would break a requirement of Windlass or of another plugin. Uses uv if the environment has
+    no pip, as after `uv tool install`.
 
     A plugin is code that runs with Windlass's privileges. Install only code that you trust with the whole cluster.
     """
     cluster_plugins.check_local("install", requirements)
     click.echo(f"Installing into {sys.prefix}")
+    review = Review(MachinePlugins.of_local_cluster())
     installing.install(requirements)
+    if "--dry-run" in requirements:
+        click.echo("Dry run: nothing was changed")
+        return
+    has_changed = review.report_changes()
     try:
-        # The cluster's configuration may name plugins that the user has yet to install.
-        with tempfile.TemporaryDirectory() as no_cluster:
-            variables = {"WINDLASS_DATA_DIR": no_cluster}
-            installing.run(sys.executable, "-P", "-m", "windlass.cli", "plugins", "check", variables=variables)
+        review.check()
     except SystemExit:
-        click.echo("The packages stay installed. To remove one, run `windlass plugins uninstall NAME` now", err=True)
+        click.echo(
+            "The packages stay installed. To remove one, run `windlass plugins uninstall NAME` now, "
+            "with --force if it does not load",
+            err=True,
+        )
         raise
+    if not has_changed:
+        click.echo(
+            "Nothing has changed there; to replace an installed version, pass --upgrade or --force-reinstall. "
+            "A running cluster loads what is installed after `windlass restart`"
+        )
+        return
     if Path(sys.prefix, "uv-receipt.toml").exists():
         click.echo(
             "`uv tool upgrade` and `uv tool install` remove them, unless the tool is installed with `--with PLUGIN`"
@@ -337,17 +387,19 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
 
     NAME is the name of the plugin or of its package.
 
-    Fails while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, or the
-    configuration refers to them. Remaining objects return after a reinstall, unless their namespace is deleted.
+    Fails while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, another plugin
+    needs them, or the configuration refers to them. Remaining objects return after a reinstall, unless their namespace
+    is deleted. The package's libraries stay installed.
     """
     cluster_plugins.check_local("uninstall", [name], data_dir)
     manager = _loaded(recall_plugins(data_dir, config_path))
-    name = plugin_named(manager, name)
+    if unread := describe_unread(data_dir):
+        warn(f"the cluster's configuration is not considered: {unread}")
+    machine = MachinePlugins.of_config(manager.config)
     distribution = distribution_of(manager, name)
-    names = [
-        record.name for record in manager.records.values() if record.distribution == manager.records[name].distribution
-    ]
+    names = [record.name for record in manager.records.values() if record.distribution == distribution]
     obstacles = find_obstacles(manager, names, data_dir, kubeconfig)
+    obstacles += find_dependents(manager, machine, distribution, names)
     in_use = [
         f"{', '.join(nodes)} uses {driver}"
         for plugin, drivers in _in_use(data_dir).items()
@@ -360,7 +412,12 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
     for obstacle in obstacles:
         click.echo(f"warning: {obstacle}", err=True)
     installing.uninstall(distribution)
+    if canonicalize_name(distribution) in machine.from_cluster():
+        click.echo(f"{distribution} is uninstalled. The copy that was installed with --cluster stays, and is loaded")
+        return
     click.echo(f"{distribution} is uninstalled. A running cluster unloads it after `windlass restart`")
+    for leftover in find_leftovers(manager, names, data_dir):
+        warn(leftover)
     if in_use:
         click.echo(
             "But a node that still uses its driver can neither restart nor clean up until you reinstall it", err=True

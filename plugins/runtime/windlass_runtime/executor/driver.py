@@ -73,6 +73,10 @@ class ExecutorDriver(ProcessDriver):
             return replace(status, ready=False, message=str(self._failure(error, FAILED)))
         return status
 
+    def check_programs(self) -> None:
+        """Run the executor's check, for `windlass plugins check`. The driver need not be started."""
+        self._executor.check()
+
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the features that do not depend on how a process is started, and what the executor enforces."""
         features = replace(

@@ -6,6 +6,7 @@ from importlib import import_module
 import pytest
 
 from tests.support.command_line import run_windlass
+from windlass import DriverRegistration, hookimpl
 from windlass.errors import PluginError
 
 SOURCE = """
@@ -94,3 +95,14 @@ def test_a_package_in_use_is_uninstalled_by_its_own_name(tmp_path, pip_calls, mo
     monkeypatch.setattr("windlass.cli.commands.plugins._in_use", lambda _: {"notes": {"runtimes/toy": ["n1"]}})
     assert "until you reinstall it" in uninstall(tmp_path, "Windlass_Notes", "--force").stderr
     assert pip_calls == ["windlass-notes"]
+
+
+@pytest.mark.long
+def test_a_runtime_that_the_configuration_selects_is_kept(tmp_path, pip_calls, monkeypatch):
+    runtimes = hookimpl(lambda: [DriverRegistration("toy", dict)], specname="register_runtimes")
+    monkeypatch.setattr(sys.modules["windlass_notes"], "register_runtimes", runtimes, raising=False)
+    config = tmp_path / "windlass.toml"
+    config.write_text('[plugins]\nallowed = ["notes"]\n[plugins.config.windlass-hostagent]\nextra_runtimes = ["toy"]\n')
+    with pytest.raises(PluginError, match="the configuration selects runtimes/toy"):
+        uninstall(tmp_path, "notes", "--config", config)
+    assert "allowed still names notes" in uninstall(tmp_path, "notes", "--config", config, "--force").stderr

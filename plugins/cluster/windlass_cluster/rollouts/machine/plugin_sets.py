@@ -19,6 +19,7 @@ from windlass_cluster.lifecycle.members import members
 from windlass_cluster.resolving.environments import Environment, describe_environment, find_mismatch
 from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine.children import run_child
+from windlass_cluster.rollouts.machine.libraries import check_change, own_path
 from windlass_cluster.rollouts.machine.step import Host, Plan
 from windlass_cluster.rollouts.machine.wheels import install_wheel, unpack_wheel
 from windlass_cluster.rollouts.model import File, Plugin, Rollout, RolloutError, files_of
@@ -61,6 +62,7 @@ class PluginSets:
         make_directories(directory.wheels)
         for wheel in missing:
             install_wheel(host.fetch(wheel), directory.wheels / wheel.sha256)
+        _check_libraries(host, wanted)
         wanted = _checked(host, wanted)
         write_atomically(_file(host, "next"), json.dumps(wanted), sync=True)
         write_atomically(_file(host, "previous"), json.dumps(current), sync=True)
@@ -102,7 +104,7 @@ def unpack_plugins(host: Host, plugins: Sequence[Plugin]) -> None:
 
 def own_environment(directory: RolloutDir) -> dict[str, Any]:
     """Describe Windlass's environment without the cluster's plugins, which a command has on its path."""
-    return describe_environment(path for path in sys.path if not Path(path).is_relative_to(directory.root))
+    return describe_environment(own_path(directory))
 
 
 def _file(host: Host, name: str) -> Path:
@@ -165,6 +167,13 @@ def _choose_wheels(plugin: Plugin, environment: Environment) -> list[File]:
         return [wheel for name, wheel in wheels.items() if name not in (*installed, OWN_DISTRIBUTION)]
     reason = reasons[0] if reasons else "no wheel was recorded"
     raise RolloutError(f"{plugin.name} {plugin.version} was not resolved for this machine: {reason}; install it again")
+
+
+def _check_libraries(host: Host, entries: Sequence[Entry]) -> None:
+    """Raise RolloutError if the switch to entries would break another plugin of the machine."""
+    directory = RolloutDir(host.data_dir)
+    paths = [str(directory.root / path) for entry in entries for path in entry["paths"]]
+    check_change(host, [*own_path(directory), *paths])
 
 
 def _checked(host: Host, entries: Sequence[Entry]) -> list[Entry]:

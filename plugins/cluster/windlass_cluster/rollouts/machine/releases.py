@@ -15,6 +15,7 @@ from windlass.version import __version__, commit
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.resolving.environments import Build, Environment, describe_environment, find_mismatch
 from windlass_cluster.rollouts.machine.children import run_child
+from windlass_cluster.rollouts.machine.libraries import check_change, current_path
 from windlass_cluster.rollouts.machine.step import Host, Plan
 from windlass_cluster.rollouts.machine.wheels import unpack_wheel
 from windlass_cluster.rollouts.model import Rollout, RolloutError
@@ -83,6 +84,7 @@ class UpgradeStep:
                 if file.sha256 in hashes:
                     unpack_wheel(host.fetch(file), directory)
             check_dependents(self._installation.site, directory)
+            check_change(host, [str(directory), *current_path(host)])
             _check_plugins(host, f"`plugins check` of Windlass {target}", directory)
         return Plan(tuple(process_names(host.cluster, host.data_dir)), {"release": rollout.id})
 

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 from windlass import lazy_names
 
 if TYPE_CHECKING:
+    from windlass.aio.escapes import contained
     from windlass.aio.fairness import each, offload, offload_if_costly, on_loop, slices, spend
     from windlass.aio.liveness import heartbeat
     from windlass.aio.tasks import Interrupt, every, first, shielded, stop_signal, yield_to_loop
@@ -15,6 +16,7 @@ __all__ = [
     "Interrupt",
     "SharedTimeout",
     "clock_jump",
+    "contained",
     "each",
     "every",
     "first",
@@ -31,6 +33,7 @@ __all__ = [
     "yield_to_loop",
 ]
 _MODULES = {
+    "escapes": "contained",
     "fairness": "each offload offload_if_costly on_loop slices spend",
     "liveness": "heartbeat",
     "tasks": "Interrupt every first shielded stop_signal yield_to_loop",

@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 import falcon
 import falcon.asgi
 
+from windlass.aio.escapes import contained, describe, original
 from windlass.api.http.app import ApiApp
 from windlass.api.http.errors import as_api_error, handle_error
 from windlass.api.http.request import ApiRequest
@@ -23,7 +24,6 @@ from windlass.api.http.response import SendChunk, Stream
 from windlass.api.http.streams import respond
 from windlass.apiserver.context import Server
 from windlass.boundary.calls import Errors, PluginCallError
-from windlass.boundary.escapes import contained, describe, original
 from windlass.errors import ApiError, PluginError, RequestTimeoutError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs

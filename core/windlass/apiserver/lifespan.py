@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeAlias
 
+from windlass.aio.escapes import in_own_task
 from windlass.api.store_status import StoreStatus
 from windlass.apiserver.context import Server
 from windlass.apiserver.controllers.bootstrap import create_system_objects
 from windlass.apiserver.extensions import Extensions
 from windlass.boundary.calls import PluginCallError
-from windlass.boundary.escapes import in_own_task
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs

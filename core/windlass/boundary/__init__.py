@@ -9,7 +9,7 @@ calls a plugin only inside `Boundary.guard`:
 
 Three things hold for the caller:
 
-- It gets a result, an `Exception`, or a cancellation that was really requested. `escapes` tells those apart.
+- It gets a result, an `Exception`, or a cancellation that was really requested. `windlass.aio.escapes` tells which.
 - An unexpected exception has been logged, counted and recorded, and is replaced by one that names the plugin.
 - Nothing is swallowed. The caller decides whether to retry, to skip the plugin or, for access checks, to deny.
 

@@ -9,7 +9,7 @@ from typing import Self, TypeVar
 
 from prometheus_client import Counter
 
-from windlass.boundary.escapes import BlockedError, cancellations, describe, is_shutdown, original
+from windlass.aio.escapes import BlockedError, cancellations, describe, is_shutdown, original
 from windlass.boundary.failures import PAUSE_SECONDS, Failures
 from windlass.boundary.tasks import CURRENT_CALL, contain_new_tasks
 from windlass.errors import ApiError, InternalServerError

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType
 
-from windlass.boundary.escapes import BlockedError
+from windlass.aio.escapes import BlockedError
 
 SIGNAL = signal.SIGVTALRM
 """Test runners and profilers use the other timers' signals."""

@@ -8,16 +8,23 @@ third-party plugins has none.
 import asyncio
 from collections.abc import Callable, Coroutine, Generator
 from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from typing import TYPE_CHECKING, Any
 
-from windlass.boundary.escapes import BlockedError
+from windlass.aio.escapes import BlockedError
 
 if TYPE_CHECKING:
     from windlass.boundary.calls import Call
 
 CURRENT_CALL: ContextVar["Call | None"] = ContextVar("plugin_call", default=None)
 """The call into a plugin that runs now, or that created the current task."""
+
+
+async def outside_plugin(work: Coroutine[Any, Any, None]) -> None:
+    """Run Windlass's own work for a plugin that has called it, without attributing that work to the plugin."""
+    context = copy_context()
+    context.run(CURRENT_CALL.set, None)
+    await context.run(asyncio.create_task, work)
 
 
 def contain_new_tasks() -> None:

@@ -9,8 +9,8 @@ from functools import cache
 from prometheus_client import Counter, Histogram
 
 from windlass.aio import yield_to_loop
+from windlass.aio.escapes import contained
 from windlass.boundary.callbacks import guarded_reconcile
-from windlass.boundary.escapes import contained
 from windlass.client.queue_metrics import QUEUE_SECONDS, QUEUES, WORK_SECONDS
 from windlass.client.workqueue import WorkQueue
 from windlass.errors import ApiError, ConflictError

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from prometheus_client import Counter
 
-from windlass.boundary.escapes import in_own_task
+from windlass.aio.escapes import in_own_task
 from windlass.clock import Clock
 from windlass.logs import get_logger
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
+from windlass.aio.escapes import in_own_task
 from windlass.boundary.calls import Boundary, Errors, PluginCallError
-from windlass.boundary.escapes import in_own_task
 
 ANY_ERROR = Errors(expected=(PluginCallError,))
 """A loop has nobody to respond to, so even an ApiError is its failure."""

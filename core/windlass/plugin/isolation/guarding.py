@@ -17,9 +17,9 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
+from windlass.aio.escapes import describe
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.boundary.calls import PLUGIN_FAILURES, Boundary, Errors
-from windlass.boundary.escapes import describe
 from windlass.errors import ApiError, InternalServerError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.admission import AdmissionRequest

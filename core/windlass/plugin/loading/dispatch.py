@@ -20,8 +20,8 @@ from typing import Any
 
 import pluggy
 
+from windlass.aio.escapes import describe, in_own_task
 from windlass.boundary.calls import PLUGIN_FAILURES, Boundary, Errors, PluginCallError
-from windlass.boundary.escapes import describe, in_own_task
 from windlass.errors import PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs

@@ -6,12 +6,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
+from windlass.aio import escapes
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.preflight import AUTO
 from windlass.cli.local.recall import recall_plugins
 from windlass.config import load_config
-from windlass.boundary.escapes import contained, describe
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import silenced
 from windlass.plugin import hookspecs
@@ -191,12 +191,12 @@ class Drivers:
     def _call(self, name: str, function: Callable[[], T]) -> T:
         record = self.plugins.records[self._registered[name].owner]
         try:
-            with contained():
+            with escapes.contained():
                 return call_with_deadline(function, record.deadline(self.plugins.config.deadline_seconds))
         except ConfigError:
             raise
         except Exception as error:
-            raise PluginError(f"{record.title}: the prerequisites of {name}: {describe(error)}") from error
+            raise PluginError(f"{record.title}: the prerequisites of {name}: {escapes.describe(error)}") from error
 
 
 def drivers_of(cluster: Cluster) -> list[str]:

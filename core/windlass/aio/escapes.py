@@ -59,7 +59,11 @@ def describe(error: BaseException) -> str:
 
 
 class contained:  # noqa: N801 - used like contextlib.suppress
-    """A context manager that raises EscapeError for an exit, a stray cancellation or any other non-`Exception`."""
+    """A context manager that turns `sys.exit` and a stray `CancelledError` into an `Exception`.
+
+    Put it around calls of the hooks that your plugin declares, so that `except Exception` catches all their failures. A
+    real cancellation passes.
+    """
 
     __slots__ = ("_cancellations",)
 

@@ -37,12 +37,27 @@ class Handling:
     context: ControllerContext
     operator_name: str
     status: Obj = field(default_factory=dict)
+    _former: Callable[[], Obj | None] | None = field(default=None, repr=False)
 
-    async def own(self, resource: Resource, manifest: ObjView) -> Obj:
+    @property
+    def former(self) -> Obj | None:
+        """The object as it was last handled without an error; None if it is new or that is unknown.
+
+        It has the name, the labels, and everything outside the metadata and status. It needs `keep_former=True`.
+        """
+        if self._former is None:
+            raise RuntimeError("`former` needs Operator(..., keep_former=True)")
+        return self._former()
+
+    async def own(self, resource: Resource, manifest: ObjView, *, adopt: bool = False) -> Obj:
         """Apply an object server-side and return it.
 
-        It is deleted with `obj`, whose name and namespace are its defaults.
+        It is deleted with `obj`, whose name and namespace are its defaults. If an object of that name exists that the
+        operator has not created for `obj`, it is left alone, and TemporaryError is raised. With `adopt`, it is taken
+        over unless it has another controller.
         """
+        from windlass.operators.owning import NotOwnedError, apply_owned  # noqa: PLC0415 - it imports the client
+
         owner = self.obj["metadata"]
         metadata = {"name": owner["name"], **manifest.get("metadata", {})}
         metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), new_controller_ref(self.obj)]
@@ -51,7 +66,9 @@ class Handling:
             raise PermanentError(f"an object in {namespace} can own only objects in that namespace")
         wanted = {"apiVersion": resource.api_version, **manifest, "metadata": metadata}
         try:
-            return await self.context.client.apply(resource, wanted, field_manager=self.operator_name)
+            return await apply_owned(self.context.client, resource, wanted, manager=self.operator_name, adopt=adopt)
+        except NotOwnedError as error:
+            raise TemporaryError(str(error)) from error
         except NotFoundError as error:
             if error.details.name:
                 raise
@@ -71,3 +88,14 @@ class Handlers:
     delete: list[Handler] = field(default_factory=list)
     reconcile: list[Handler] = field(default_factory=list)
     timers: list[tuple[float, Handler]] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The options of an `Operator`."""
+
+    owns: tuple[Resource, ...] = ()
+    label_selector: str = ""
+    timeout_seconds: float | None = None
+    workers: int | None = None
+    keep_former: bool = False

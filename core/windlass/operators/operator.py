@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Sequence
 
 from windlass.apimachinery.scheme import Resource
-from windlass.operators.handling import Handler, Handlers
+from windlass.operators.handling import Handler, Handlers, Settings
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
@@ -17,17 +17,34 @@ class Operator:
     A handler is an `async` function that takes a `Handling`. It may be called more than once for a change, so it must
     be idempotent. `owns` lists the resources that handlers pass to `Handling.own`. The selector limits the objects
     that are handled, but an object that has the operator's finalizer always gets its delete handlers.
+
+    - `timeout_seconds`: cancel a handler after this time, and retry it. By default it is only reported when it is slow.
+    - `workers`: handle at most this many objects at a time. By default 8, not counting those with a slow handler.
+    - `keep_former`: store the handled state in an annotation, for `Handling.former`.
     """
 
-    def __init__(
-        self, name: str, resource: Resource, *, owns: Sequence[Resource] = (), label_selector: str = ""
+    def __init__(  # noqa: PLR0913 - each option by keyword
+        self,
+        name: str,
+        resource: Resource,
+        *,
+        owns: Sequence[Resource] = (),
+        label_selector: str = "",
+        timeout_seconds: float | None = None,
+        workers: int | None = None,
+        keep_former: bool = False,
     ) -> None:
         if not NAME.fullmatch(name):
             raise ValueError(f"operator name {name!r}: use at most 63 lower-case letters, digits and hyphens")
+        if timeout_seconds is not None and not timeout_seconds > 0:
+            raise ValueError(f"operator {name}: timeout_seconds must be positive, or None for no timeout")
+        if workers is not None and (not isinstance(workers, int) or workers < 1):
+            raise ValueError(f"operator {name}: workers must be a whole number, at least 1")
+        if keep_former and resource.qualified == "secrets":
+            raise ValueError(f"operator {name}: keep_former would copy each Secret's data into an annotation")
         self.name = name
         self._resource = resource
-        self._owns = tuple(owns)
-        self._label_selector = label_selector
+        self._settings = Settings(tuple(owns), label_selector, timeout_seconds, workers, keep_former)
         self._handlers = Handlers()
 
     def on_create(self, handler: Handler) -> Handler:
@@ -68,9 +85,7 @@ class Operator:
     def _build(self, context: ControllerContext) -> Controller:
         from windlass.operators.runner import OperatorRunner  # noqa: PLC0415 - only the manager needs it
 
-        return OperatorRunner(
-            self.name, self._resource, self._handlers, context, owns=self._owns, label_selector=self._label_selector
-        )
+        return OperatorRunner(self.name, self._resource, self._handlers, context, self._settings)
 
 
 def _checked(handler: Handler) -> Handler:

@@ -1,24 +1,27 @@
 """Turns the states of objects into calls of an operator's handlers.
 
-Events are not reliable: the manager may be down when an object changes. So an annotation on each object has a digest of
-what was last handled, and each reconcile compares with it. A digest, unlike a copy, cannot disclose a Secret's data.
-The object's UID is part of it, so that a copy of an object counts as new.
+Events are not reliable: the manager may be down when an object changes. So an annotation on each object records what
+was last handled (`marks`), and each reconcile compares with it.
 """
 
-import hashlib
-import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from copy import deepcopy
 from dataclasses import dataclass, field
+from functools import partial
 from typing import NamedTuple
 
 from windlass.apimachinery.meta import OPERATOR_PREFIX, annotations_of, get_controller_of, is_being_deleted, labels_of
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.apimachinery.types import Obj
-from windlass.client import KeyedLoop, own_key, split_key
-from windlass.errors import ConflictError, NotFoundError
-from windlass.operators.handling import Handler, Handlers, Handling, PermanentError, TemporaryError
+from windlass.boundary.calls import Boundary
+from windlass.boundary.tasks import CURRENT_CALL, outside_plugin
+from windlass.client import own_key, split_key
+from windlass.errors import NotFoundError
+from windlass.operators import marks
+from windlass.operators.calling import HandlerCalls, subject_of
+from windlass.operators.handling import Handler, Handlers, Handling, PermanentError, Settings, TemporaryError
+from windlass.operators.workers import Workers
 from windlass.plugin.interfaces.controller import ControllerContext
 
 JSON_PATCH = "application/json-patch+json"
@@ -37,6 +40,7 @@ class _Progress:
     """What is remembered of one object. Times are on the monotonic clock."""
 
     uid: str
+    subject: str
     written_version: str = ""
     handled: str = ""
     """The last value of the annotation, which some tools remove."""
@@ -45,24 +49,15 @@ class _Progress:
     has_owned_changed: bool = False
 
 
-def _digest(obj: Obj) -> str:
-    content = {key: value for key, value in obj.items() if key not in ("apiVersion", "metadata", "status")}
-    text = json.dumps([content, labels_of(obj)], sort_keys=True)
-    return f"{obj['metadata']['uid']}:{hashlib.sha256(text.encode()).hexdigest()[:32]}"
+def _finalizers(obj: Obj) -> list[str]:
+    return obj["metadata"].get("finalizers") or []
 
 
 class OperatorRunner:
     """The controller of an `Operator`."""
 
     def __init__(
-        self,
-        name: str,
-        resource: Resource,
-        handlers: Handlers,
-        context: ControllerContext,
-        *,
-        owns: Sequence[Resource],
-        label_selector: str,
+        self, name: str, resource: Resource, handlers: Handlers, context: ControllerContext, settings: Settings
     ) -> None:
         self._name = name
         self._resource = resource
@@ -70,18 +65,27 @@ class OperatorRunner:
         self._context = context
         self._mark = OPERATOR_PREFIX + name  # the name of both the annotation and the finalizer
         # Selected here, not by the server: an object that no longer matches may still have the finalizer.
-        self._selector = parse_label_selector(label_selector)
+        self._selector = parse_label_selector(settings.label_selector)
         self._objects = context.informers.informer(resource)
         self._progress: dict[str, _Progress] = {}
-        self._loop = KeyedLoop(name, context.clock)
-        self._loop.feed(self._objects, own_key)
-        for owned in owns:
+        self._keeps_former = settings.keep_former
+        self._workers = Workers(name, context.clock, self._reconcile, settings.workers)
+        building = CURRENT_CALL.get()
+        self._calls = HandlerCalls(
+            name,
+            building.boundary if building else Boundary(name, is_built_in=True),
+            context,
+            timeout_seconds=settings.timeout_seconds,
+            while_slow=self._workers.substituting,
+        )
+        self._workers.loop.feed(self._objects, own_key)
+        for owned in settings.owns:
             # Without that resource, `Handling.own` reports the reason on each object.
-            self._loop.feed(context.informers.informer(owned), self._owner_keys, optional=True)
+            self._workers.loop.feed(context.informers.informer(owned), self._owner_keys, optional=True)
 
     async def run(self) -> None:
         """Run until cancelled."""
-        await self._loop.run(self._reconcile)
+        await outside_plugin(self._workers.run())  # only the handlers are the plugin's code
 
     def _owner_keys(self, owned: Obj) -> list[str]:
         reference = get_controller_of(owned)
@@ -94,12 +98,13 @@ class OperatorRunner:
 
     async def _reconcile(self, key: str) -> float | None:
         obj = self._objects.get(*split_key(key))
+        known = self._progress.get(key)
+        if known and (obj is None or known.uid != obj["metadata"]["uid"]):
+            self._calls.forget(known.subject)
+            del self._progress[key]
         if obj is None:
-            self._progress.pop(key, None)
             return None
-        progress = self._progress.get(key)
-        if progress is None or progress.uid != obj["metadata"]["uid"]:
-            progress = self._progress[key] = _Progress(obj["metadata"]["uid"])
+        progress = self._progress.setdefault(key, _Progress(obj["metadata"]["uid"], subject_of(obj)))
         if progress.written_version and not self._objects.has_seen(progress.written_version):
             return None  # the event of that write enqueues the key again
         seconds = self._seconds_until_retry(obj, progress)
@@ -112,9 +117,10 @@ class OperatorRunner:
                 await self._finalize(obj, progress)
             elif self._selector.matches(labels_of(obj)):
                 return await self._handle(obj, progress)
+            self._calls.forget(progress.subject)
         except TemporaryError as error:
             due = self._context.clock.monotonic() + error.delay_seconds
-            progress.retry = _Retry(due, _digest(obj), is_being_deleted(obj))
+            progress.retry = _Retry(due, marks.digest_of(obj), is_being_deleted(obj))
             return error.delay_seconds
         return None
 
@@ -124,37 +130,50 @@ class OperatorRunner:
         is_own_write = obj["metadata"]["resourceVersion"] == progress.written_version
         if retry is None or not is_own_write or progress.has_owned_changed:
             return 0
-        is_unchanged = (retry.digest, retry.is_deleted) == (_digest(obj), is_being_deleted(obj))
+        is_unchanged = (retry.digest, retry.is_deleted) == (marks.digest_of(obj), is_being_deleted(obj))
         return retry.due - self._context.clock.monotonic() if is_unchanged else 0
 
-    async def _finalize(self, obj: Obj, progress: _Progress) -> None:
-        finalizers = obj["metadata"].get("finalizers") or []
-        if self._mark in finalizers:
-            await self._call(self._handlers.delete, obj, progress)
-            # Others remove their finalizers meanwhile, so this patch tests only its own entry.
-            path = f"/metadata/finalizers/{finalizers.index(self._mark)}"
-            removal = [
-                {"op": "test", "path": "/metadata/uid", "value": progress.uid},
-                {"op": "test", "path": path, "value": self._mark},
-                {"op": "remove", "path": path},
-            ]
-            await self._patch(obj, progress, removal, patch_type=JSON_PATCH)
+    async def _finalize(self, cached: Obj, progress: _Progress) -> None:
+        if self._mark not in _finalizers(cached):
+            return
+        # The cache may lag behind the object's removal, after which its name may belong to a new object.
+        obj = await self._read_again(cached)
+        if obj is None or self._mark not in _finalizers(obj):
+            return
+        await self._call(self._handlers.delete, obj, progress)
+        # Others remove their finalizers meanwhile, so this patch tests only its own entry.
+        path = f"/metadata/finalizers/{_finalizers(obj).index(self._mark)}"
+        removal = [
+            {"op": "test", "path": "/metadata/uid", "value": progress.uid},
+            {"op": "test", "path": path, "value": self._mark},
+            {"op": "remove", "path": path},
+        ]
+        await self._patch(obj, progress, removal, patch_type=JSON_PATCH)
+
+    async def _read_again(self, cached: Obj) -> Obj | None:
+        """Return the object from the API server; None if it is gone or has been replaced."""
+        metadata = cached["metadata"]
+        try:
+            obj = await self._context.client.get(self._resource, metadata["name"], metadata.get("namespace", ""))
+        except NotFoundError:
+            return None
+        obj["metadata"].pop("managedFields", None)  # as in the cache
+        return obj if obj["metadata"]["uid"] == metadata["uid"] else None
 
     async def _handle(self, obj: Obj, progress: _Progress) -> float | None:
         """Call the handlers that are due, and return the seconds until the next timer."""
         metadata = obj["metadata"]
         handlers = self._handlers
         clock = self._context.clock
-        finalizers = metadata.get("finalizers") or []
+        finalizers = _finalizers(obj)
         if handlers.delete and self._mark not in finalizers:  # before a handler creates anything
             added = {"finalizers": [*finalizers, self._mark], "resourceVersion": metadata["resourceVersion"]}
             await self._patch(obj, progress, {"metadata": added})
             return None
         recorded = annotations_of(obj).get(self._mark, "")
         handled = recorded or progress.handled
-        digest = _digest(obj)
-        tracks_changes = bool(handlers.create or handlers.update)
-        changed = tracks_changes and handled != digest
+        tracks_changes = bool(handlers.create or handlers.update or self._keeps_former)
+        changed = tracks_changes and marks.digest_in(handled) != marks.digest_of(obj)
         due = {
             index: timer
             for index, timer in enumerate(handlers.timers)
@@ -163,29 +182,34 @@ class OperatorRunner:
         on_change = handlers.update if handled.startswith(progress.uid) else handlers.create
         of_change = on_change if changed else []
         await self._call([*of_change, *handlers.reconcile, *(handler for _, handler in due.values())], obj, progress)
-        progress.handled = digest
-        if tracks_changes and recorded != digest:
-            await self._patch(obj, progress, {"metadata": {"uid": progress.uid, "annotations": {self._mark: digest}}})
+        mark = progress.handled = self._new_mark(obj, has_changed=changed)
+        if tracks_changes and recorded != mark:
+            await self._patch(obj, progress, {"metadata": {"uid": progress.uid, "annotations": {self._mark: mark}}})
         progress.timers_due |= {index: clock.monotonic() + seconds for index, (seconds, _) in due.items()}
         return max(0.0, min(progress.timers_due.values()) - clock.monotonic()) if progress.timers_due else None
 
+    def _new_mark(self, obj: Obj, *, has_changed: bool) -> str:
+        if not self._keeps_former:
+            return marks.digest_of(obj)
+        mark = marks.with_copy(obj)
+        if mark is None and has_changed:
+            message = f"{self._name}: the object is larger than {marks.MAX_COPY_BYTES} bytes, so `former` will be None"
+            self._context.recorder.event(obj, "Warning", "FormerNotKept", message)
+        return mark or marks.digest_of(obj)
+
     async def _call(self, handlers: Iterable[Handler], obj: Obj, progress: _Progress) -> None:
-        """Call handlers, report their errors as Events, and write the status that they set."""
-        handling = Handling(deepcopy(obj), self._context, self._name)
+        """Call handlers, and write the status that they set."""
+        mark = annotations_of(obj).get(self._mark) or progress.handled
+        former = partial(marks.former_of, obj, mark) if self._keeps_former else None
+        handling = Handling(deepcopy(obj), self._context, self._name, _former=former)
         for handler in handlers:
             try:
-                await handler(handling)
-            except ConflictError:
-                raise  # only a stale cache
-            except Exception as error:
-                message = (
-                    f"{self._name}: {getattr(handler, '__name__', 'handler')}: {str(error) or type(error).__name__}"
-                )
-                self._context.recorder.event(obj, "Warning", "HandlerFailed", message)
-                if isinstance(error, TemporaryError):
-                    await self._write_status(obj, progress, handling.status)
-                if not isinstance(error, PermanentError):
-                    raise
+                await self._calls.call(handler, handling, obj)
+            except PermanentError:
+                continue
+            except TemporaryError:
+                await self._write_status(obj, progress, handling.status)
+                raise
         await self._write_status(obj, progress, handling.status)
 
     async def _write_status(self, obj: Obj, progress: _Progress, status: Obj) -> None:

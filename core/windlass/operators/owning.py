@@ -1,0 +1,62 @@
+"""Apply an object for its owner, without taking over one that belongs to a user or to another controller."""
+
+from windlass.apimachinery.meta import get_controller_of
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj
+from windlass.client.client import Client
+from windlass.errors import NotFoundError, WindlassError
+
+
+class NotOwnedError(WindlassError):
+    """The object exists, and the operator has not created it for this owner."""
+
+
+async def apply_owned(client: Client, resource: Resource, wanted: Obj, *, manager: str, adopt: bool) -> Obj:
+    """Apply a manifest whose last owner reference is its controller's. Raises NotOwnedError and ApiError."""
+    metadata = wanted["metadata"]
+    try:
+        existing = await client.get(resource, metadata["name"], metadata.get("namespace", ""))
+    except NotFoundError:
+        return await _create(client, resource, wanted, manager)
+    _check_owner(existing, metadata["ownerReferences"][-1], manager, adopt=adopt)
+    # The UID keeps the apply from reaching a new object of the same name.
+    same_object = {**wanted, "metadata": {**metadata, "uid": existing["metadata"]["uid"]}}
+    return await client.apply(resource, same_object, field_manager=manager)
+
+
+async def _create(client: Client, resource: Resource, wanted: Obj, manager: str) -> Obj:
+    """Create an object. An apply cannot require that it is new, so one that meets an existing object is undone."""
+    applied = await client.apply(resource, wanted, field_manager=manager, force=False)
+    if _writers(applied) <= {manager}:
+        return applied
+    identity = {key: applied["metadata"][key] for key in ("name", "namespace", "uid") if key in applied["metadata"]}
+    nothing = {"apiVersion": applied["apiVersion"], "kind": applied["kind"], "metadata": identity}
+    await client.apply(resource, nothing, field_manager=manager)
+    raise NotOwnedError(f"{applied['kind']} {identity['name']} was created by somebody else at the same time")
+
+
+def _check_owner(existing: Obj, owner: Obj, manager: str, *, adopt: bool) -> None:
+    title = f"{existing['kind']} {existing['metadata']['name']}"
+    controller = get_controller_of(existing)
+    if controller is None:
+        # An object that only this operator has written has lost its reference, as in an orphaning delete.
+        if not adopt and _writers(existing) != {manager}:
+            raise NotOwnedError(
+                f"{title} already exists, and this operator has not created it. Delete it, choose another name, or let "
+                "the handler call own(..., adopt=True)"
+            )
+    elif _identity(controller) != _identity(owner):
+        raise NotOwnedError(
+            f"{title} already exists, and belongs to {controller['kind']} {controller['name']}. Choose another name"
+        )
+
+
+def _identity(reference: Obj) -> tuple[str, str, str]:
+    """Return an owner's group, kind and name. A deleted owner's successor takes over what it has left."""
+    return reference["apiVersion"].rpartition("/")[0], reference["kind"], reference["name"]
+
+
+def _writers(obj: Obj) -> set[str]:
+    """Return the field managers of an object, without those of its status."""
+    entries = obj["metadata"].get("managedFields") or ()
+    return {entry.get("manager", "") for entry in entries if not entry.get("subresource")}

@@ -7,6 +7,7 @@ event chooses.
 import time
 from concurrent.futures import wait
 from contextlib import ExitStack, nullcontext
+from copy import deepcopy
 from functools import partial
 from random import Random
 
@@ -115,6 +116,7 @@ def _copy(episode, command, *, stops_pods):
     with episode.batch.starting(command) as futures:
         wait(futures.values(), COMMAND_FAULT_SECONDS)
         episode.end_fault()
+    earlier = {} if stops_pods else episode.batch.each(lambda sequence: deepcopy(sequence.model))
     episode.batch.each(Sequence.finish_operations)
 
     def check(sequence):
@@ -124,7 +126,7 @@ def _copy(episode, command, *, stops_pods):
             return
         for node in NODES if stops_pods else ():
             sequence.model.stop_program(node)
-        sequence.check_copy(files, episode.event)
+        sequence.check_copy(files, episode.event, earlier.get(sequence))
 
     episode.batch.each(check)
 

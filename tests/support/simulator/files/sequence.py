@@ -18,7 +18,8 @@ STALE_SECONDS = 15
 """A node's lookups may lag for about three seconds. The rest is for a busy machine."""
 REPORT_SECONDS = 15
 CATCH_UP_SECONDS = 90
-COMMAND_TIMEOUT = "--timeout=4m"
+COMMAND_TIMEOUT = "--timeout=9m"
+"""Below the limit for any command. It only catches hangs: a busy machine needs minutes for ten moves."""
 
 
 def within(seconds, check):
@@ -164,13 +165,18 @@ class Sequence:
         target = self._random.choice(CLASSES[1:])
         error = self._cluster.attempt("volumes", "move", self.claim.name, f"--storage-class={target}", COMMAND_TIMEOUT)
         self.note(f"volumes move to {target}: {error or 'succeeded'}")
+        assert "and continues" not in error, "the move has not ended, so it is unknown which volume the claim has"
         retry(self.claim.locate)
         return None if error else self.claim.files()
 
     # Checks
 
-    def check_copy(self, files, command):
+    def check_copy(self, files, command, earlier=None):
+        """`earlier` is the model without the operations that ran during the copy. Either version of a file is right."""
         problems = self.model.differences(files)
+        if earlier:
+            wrong_too = {problem.partition(": ")[0] for problem in earlier.differences(files)}
+            problems = [problem for problem in problems if problem.partition(": ")[0] in wrong_too]
         assert not problems, f"{command} has succeeded without everything: {problems}"
 
     def check_drained(self, node):

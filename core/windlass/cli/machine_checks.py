@@ -32,6 +32,19 @@ def find_library_problems(manager: PluginManager) -> list[str]:
     return problems
 
 
+def find_hidden_copies(config: PluginsConfig) -> list[str]:
+    """Describe the cluster's distributions of which Windlass's environment has another version."""
+    machine = MachinePlugins.of_config(config)
+    from_cluster = machine.from_cluster()
+    own = machine.in_environment() if from_cluster else {}
+    return [
+        f"{own[name].title} in Windlass's environment hides {package.title}, which was installed with --cluster, so "
+        "this machine rejects changes of the cluster's plugins; uninstall it, or install the cluster's version"
+        for name, package in from_cluster.items()
+        if name in own and own[name].version != package.version
+    ]
+
+
 def find_unreadable_directories(directories: Iterable[str]) -> list[str]:
     """Describe the directories of plugin files that loading skips."""
     found = []

@@ -19,7 +19,12 @@ from windlass.cli.install_review import Review
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins, recorded_options
-from windlass.cli.machine_checks import find_library_problems, find_unreadable_directories, selected_drivers
+from windlass.cli.machine_checks import (
+    find_hidden_copies,
+    find_library_problems,
+    find_unreadable_directories,
+    selected_drivers,
+)
 from windlass.cli.machine_plugins import MachinePlugins, describe_unread
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
@@ -245,7 +250,7 @@ def _check_with(config_path: Path | None, warned: set[str], options: Mapping[str
     """
     manager = _loaded(config_path)
     problems = [*find_library_problems(manager), *find_problems(manager)]
-    warnings = find_unreadable_directories(manager.config.directories)
+    warnings = [*find_unreadable_directories(manager.config.directories), *find_hidden_copies(manager.config)]
     selected = selected_drivers(manager.config, options)
     for lack in find_lacks(manager):
         is_error = lack.is_fatal and lack.driver in selected

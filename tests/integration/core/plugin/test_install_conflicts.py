@@ -106,6 +106,7 @@ def test_a_plugin_of_the_cluster_keeps_its_library(machine):
     done = machine.plugins("check")
     assert done.returncode == 1
     assert "old 1 needs lib<2, but this machine has lib 2, for new 1" in done.stderr
+    assert "lib 2 in Windlass's environment hides lib 1" in done.stderr
 
 
 def test_a_plugin_file_keeps_a_library_that_it_declares(machine):

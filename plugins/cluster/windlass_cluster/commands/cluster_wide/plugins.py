@@ -22,7 +22,7 @@ from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
 from windlass_cluster.rollouts.machine.wheels import download
 from windlass_cluster.rollouts.model import SETTLE_SECONDS, Change, File, Plugin, Rollout, RolloutError, files_of
-from windlass_cluster.rollouts.plugins import removal, transfer
+from windlass_cluster.rollouts.plugins import effects, removal, transfer
 from windlass_cluster.rollouts.plugins.overview import OPT_IN
 from windlass_cluster.rollouts.plugins.planning import Choices, Planner, build_for, is_for
 from windlass_cluster.rollouts.progress import SKIPPED, describe_progress
@@ -89,6 +89,9 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
         ]
         for plugin in changed:
             _show_plugin(plugin, targets)
+        for request in requests:
+            for warning in effects.find_unloaded(plan.plugins[request.name], targets):
+                output.warn(warning)
         titles = ", ".join(f"{request.name} {plan.plugins[request.name].version}" for request in requests)
         if not changed:
             output.report(f"Already installed on the cluster: {titles}")
@@ -228,6 +231,11 @@ def _roll_out(
 ) -> None:
     started = call(connection, lambda rollouts: rollouts.start(change, machines, after=before, plugins=plugins))
     finished = follow(connection, started)
+    kept = {plugin.name for plugin in plugins}
+    for plugin in before.installed:
+        if plugin.name not in kept:
+            for warning in effects.find_local_copies(plugin, machines):
+                output.warn(warning)
     for machine in finished.machines:
         if machine.state in SKIPPED:
             output.warn(f"not changed on {describe_progress(machine)}")

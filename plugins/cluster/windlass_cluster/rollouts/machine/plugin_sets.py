@@ -11,7 +11,9 @@ from typing import Any
 from packaging.utils import parse_wheel_filename
 
 from windlass.apimachinery.selectors import parse_label_selector
+from windlass.config import load_config
 from windlass.config.cluster_plugins import Entry, read_entries
+from windlass.errors import ConfigError
 from windlass.files import make_directories, sync_directory, write_atomically
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.reports.publishing import CONTROL_PLANE
@@ -47,9 +49,16 @@ CHECK_SECONDS = 180.0
 class PluginSets:
     """Installs `Rollout.plugins`."""
 
-    def describe(self, host: Host) -> Mapping[str, Any]:  # noqa: ARG002 - Protocol
-        """Return nothing, because the report has fields for the environment and the plugins."""
-        return {}
+    def describe(self, host: Host) -> Mapping[str, Any]:
+        """Report which plugins the machine's configuration lets load."""
+        try:
+            config = load_config(Path(host.cluster.config) if host.cluster.config else None).plugins
+        except ConfigError:  # `prepare` reports it
+            return {}
+        facts = {"blocked": list(config.blocked)}
+        if config.allowed is not None:
+            facts["allowed"] = list(config.allowed)
+        return facts
 
     def prepare(self, host: Host, rollout: Rollout) -> Plan:
         """Unpack and check the machine's plugins, unless it has them. The plan is empty then."""

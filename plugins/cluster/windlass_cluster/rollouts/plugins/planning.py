@@ -179,6 +179,8 @@ class Planner:
         if not sections.keys() & known:
             expected = " or ".join(f"[plugins.config.{name}]" for name in known)
             raise PluginError(f"nothing was changed: the file of --config has no section {expected}")
+        for name in sorted(sections.keys() - set(known)):
+            output.warn(f"[plugins.config.{name}] of --config is ignored, because it is not a section of these plugins")
         for plugin in (self._plan.plugins[name] for name in names):
             own = {name: sections[name] for name in plugin.entry_points if name in sections}
             if own:

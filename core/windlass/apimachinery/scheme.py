@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol
 
 from windlass.apimachinery.names import validate_dns1123_subdomain
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjectT_co, ObjView
 from windlass.errors import FieldError, PluginError
 
 if TYPE_CHECKING:
@@ -21,8 +21,11 @@ ALL_STATUS_METADATA: tuple[str, ...] = ("labels", "annotations", "finalizers", "
 """What the `status` subresource of most Kubernetes kinds writes besides the status."""
 
 
-class Resource(NamedTuple):
-    """Identifies an API resource. A client builds request paths from it."""
+class Resource(NamedTuple, Generic[ObjectT_co]):
+    """Identifies an API resource. A client builds request paths from it.
+
+    Its objects have the type `Obj`. To give them another, write `Resource[Website]("example.org", "v1", "websites")`.
+    """
 
     group: str
     version: str
@@ -299,7 +302,7 @@ class KindDefinition:
     requires: Sequence[str] = ()
 
     @classmethod
-    def of(cls, resource: Resource, schema: "type[ObjectSchema]", **options: Any) -> "KindDefinition":
+    def of(cls, resource: Resource[ObjView], schema: "type[ObjectSchema]", **options: Any) -> "KindDefinition":
         """Return the definition of a resource.
 
         `options` are the other fields. The kind is named after the schema's class.

@@ -10,14 +10,14 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from io import BytesIO
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypedDict, Unpack, overload
 
 import orjson
 
 from windlass.apimachinery.decoding.nulls import drop_nulls
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.status import from_status
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
 from windlass.client.messages import HttpRequest, HttpResponse, Transport
 from windlass.client.messages import error_of as error_of  # noqa: PLC0414 - imported from here too
 from windlass.client.messages import path_of as path_of  # noqa: PLC0414
@@ -25,6 +25,7 @@ from windlass.errors import ApiError, UnavailableError
 
 if TYPE_CHECKING:
     from windlass.apimachinery.apply.envelope import SharingParser
+    from windlass.apimachinery.lists import ObjectList
 
 JSON = "application/json"
 MERGE_PATCH = "application/merge-patch+json"
@@ -44,11 +45,20 @@ TURN_BYTES = 64 * 1024
 MAX_LINE_BYTES = 8 * 1024 * 1024
 
 
-class WatchEvent(NamedTuple):
+class WatchEvent(NamedTuple, Generic[ObjectT_co]):
     """A watch event: its type (ADDED, MODIFIED, DELETED or BOOKMARK) and its object."""
 
     type: str
-    object: Obj
+    object: ObjectT_co
+
+
+class _ListOptions(TypedDict, total=False):
+    label_selector: str
+    field_selector: str
+    limit: int
+    continue_: str
+    resource_version: str
+    metadata_only: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +79,9 @@ class Client:
     """An API client. Objects are plain dicts, and resources come from `windlass.apis.resources` or `Resource(...)`.
 
     A failed request raises a subclass of ApiError. Clients are cheap to create, and several may share a transport.
+
+    With a resource from `windlass.typed`, a type checker knows the fields of the results. Use the untyped one for a
+    subresource that returns another kind, such as `scale`.
     """
 
     def __init__(self, transport: Transport, *, user_agent: str = "windlass", fence: Fence | None = None) -> None:
@@ -84,18 +97,52 @@ class Client:
         """Close the transport's connections."""
         await self.transport.close()
 
+    # The overloads for an untyped `Resource` come first: mypy rejects `functools.partial` of the generic ones alone.
+
     # -- reading
 
+    @overload
     async def get(
         self, resource: Resource, name: str, namespace: str = "", *, resource_version: str = "", subresource: str = ""
-    ) -> Obj:
+    ) -> Obj: ...
+
+    @overload
+    async def get(
+        self,
+        resource: Resource[ObjectT],
+        name: str,
+        namespace: str = "",
+        *,
+        resource_version: str = "",
+        subresource: str = "",
+    ) -> ObjectT: ...
+
+    async def get(
+        self,
+        resource: Resource[ObjView],
+        name: str,
+        namespace: str = "",
+        *,
+        resource_version: str = "",
+        subresource: str = "",
+    ) -> ObjView:
         """Return one object (or one of its subresources). Raises NotFoundError."""
         params = _params(resourceVersion=resource_version)
         return await self._object("GET", path_of(resource, namespace, name, subresource), params=params)
 
+    @overload
+    async def list(  # type: ignore[overload-overlap]  # an untyped resource keeps its untyped list
+        self, resource: Resource, namespace: str = "", **options: Unpack[_ListOptions]
+    ) -> Obj: ...
+
+    @overload
+    async def list(
+        self, resource: Resource[ObjectT], namespace: str = "", **options: Unpack[_ListOptions]
+    ) -> "ObjectList[ObjectT]": ...
+
     async def list(  # noqa: PLR0913 - the options of the API's list, each by keyword
         self,
-        resource: Resource,
+        resource: Resource[ObjView],
         namespace: str = "",
         *,
         label_selector: str = "",
@@ -104,7 +151,7 @@ class Client:
         continue_: str = "",
         resource_version: str = "",
         metadata_only: bool = False,
-    ) -> Obj:
+    ) -> ObjView:
         """Return a List object with all items, or a page of `limit`. With `metadata_only`, items have only metadata."""
         params = _params(
             labelSelector=label_selector,
@@ -118,7 +165,7 @@ class Client:
 
     async def watch(  # noqa: PLR0913 - the options of the API's watch, each by keyword
         self,
-        resource: Resource,
+        resource: Resource[ObjectT],
         namespace: str = "",
         *,
         label_selector: str = "",
@@ -128,7 +175,7 @@ class Client:
         allow_bookmarks: bool = True,
         metadata_only: bool = False,
         parser: "SharingParser | None" = None,
-    ) -> AsyncGenerator[WatchEvent, None]:
+    ) -> AsyncGenerator[WatchEvent[ObjectT], None]:
         """Yield events until the server ends the watch. Raises GoneError if the resource version is too old.
 
         With a `parser`, which informers use, objects share equal parts and have no managed fields, so they parse
@@ -154,19 +201,36 @@ class Client:
 
     # -- writing
 
+    @overload
     async def create(
-        self, resource: Resource, obj: Mapping[str, Any], namespace: str = "", *, subresource: str = "", name: str = ""
-    ) -> Obj:
+        self, resource: Resource, obj: ObjView, namespace: str = "", *, subresource: str = "", name: str = ""
+    ) -> Obj: ...
+
+    @overload
+    async def create(
+        self, resource: Resource[ObjectT], obj: ObjView, namespace: str = "", *, subresource: str = "", name: str = ""
+    ) -> ObjectT: ...
+
+    async def create(
+        self, resource: Resource[ObjView], obj: ObjView, namespace: str = "", *, subresource: str = "", name: str = ""
+    ) -> ObjView:
         """Create an object, or post to the subresource of the object `name`. The namespace defaults to the object's."""
         where = namespace or str(obj.get("metadata", {}).get("namespace") or "")
         return await self._object("POST", path_of(resource, where, name, subresource), body=obj)
 
-    async def update(self, resource: Resource, obj: Mapping[str, Any], *, subresource: str = "") -> Obj:
+    @overload
+    async def update(self, resource: Resource, obj: ObjView, *, subresource: str = "") -> Obj: ...
+
+    @overload
+    async def update(self, resource: Resource[ObjectT], obj: ObjView, *, subresource: str = "") -> ObjectT: ...
+
+    async def update(self, resource: Resource[ObjView], obj: ObjView, *, subresource: str = "") -> ObjView:
         """Replace an object. Raises ConflictError when its resourceVersion is not the latest."""
         metadata = obj["metadata"]
         path = path_of(resource, metadata.get("namespace") or "", metadata["name"], subresource)
         return await self._object("PUT", path, body=obj)
 
+    @overload
     async def patch(
         self,
         resource: Resource,
@@ -176,7 +240,30 @@ class Client:
         *,
         patch_type: str = MERGE_PATCH,
         subresource: str = "",
-    ) -> Obj:
+    ) -> Obj: ...
+
+    @overload
+    async def patch(
+        self,
+        resource: Resource[ObjectT],
+        name: str,
+        patch: Any,
+        namespace: str = "",
+        *,
+        patch_type: str = MERGE_PATCH,
+        subresource: str = "",
+    ) -> ObjectT: ...
+
+    async def patch(
+        self,
+        resource: Resource[ObjView],
+        name: str,
+        patch: Any,
+        namespace: str = "",
+        *,
+        patch_type: str = MERGE_PATCH,
+        subresource: str = "",
+    ) -> ObjView:
         """Patch an object. `patch_type` is the media type, by default that of a JSON merge patch.
 
         A strategic merge patch has `application/strategic-merge-patch+json`.
@@ -184,7 +271,17 @@ class Client:
         path = path_of(resource, namespace, name, subresource)
         return await self._object("PATCH", path, body=patch, headers={"Content-Type": patch_type})
 
-    async def apply(self, resource: Resource, obj: Mapping[str, Any], *, field_manager: str, force: bool = True) -> Obj:
+    @overload
+    async def apply(self, resource: Resource, obj: ObjView, *, field_manager: str, force: bool = True) -> Obj: ...
+
+    @overload
+    async def apply(
+        self, resource: Resource[ObjectT], obj: ObjView, *, field_manager: str, force: bool = True
+    ) -> ObjectT: ...
+
+    async def apply(
+        self, resource: Resource[ObjView], obj: ObjView, *, field_manager: str, force: bool = True
+    ) -> ObjView:
         """Apply server-side: create the object or set the given fields, and keep the fields of other managers.
 
         `force` takes over fields that other managers own, as controllers usually do. Without it, that is a
@@ -197,7 +294,7 @@ class Client:
 
     async def delete(  # noqa: PLR0913 - the options of the API's delete, each by keyword
         self,
-        resource: Resource,
+        resource: Resource[ObjView],
         name: str,
         namespace: str = "",
         *,
@@ -212,7 +309,7 @@ class Client:
 
     async def delete_collection(
         self,
-        resource: Resource,
+        resource: Resource[ObjView],
         namespace: str = "",
         *,
         label_selector: str = "",
@@ -297,7 +394,19 @@ class Client:
         return {**headers, **(extra or {})}
 
 
-async def list_pages(client: Client, resource: Resource, namespace: str = "", **options: Any) -> AsyncIterator[Obj]:
+@overload
+def list_pages(client: Client, resource: Resource, namespace: str = "", **options: Any) -> AsyncIterator[Obj]: ...
+
+
+@overload
+def list_pages(
+    client: Client, resource: Resource[ObjectT], namespace: str = "", **options: Any
+) -> "AsyncIterator[ObjectList[ObjectT]]": ...
+
+
+async def list_pages(
+    client: Client, resource: Resource[ObjView], namespace: str = "", **options: Any
+) -> AsyncIterator[ObjView]:
     """Yield the pages of one consistent list, so that a large one cannot block the event loop.
 
     `options` are those of `Client.list`. Raises GoneError if the list expires between two pages.
@@ -365,7 +474,7 @@ async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
             raise UnavailableError("a line in the watch stream exceeds the maximum object size")
 
 
-def _events(lines: Sequence[bytes], parser: "SharingParser | None") -> Iterator[WatchEvent]:
+def _events(lines: Sequence[bytes], parser: "SharingParser | None") -> Iterator[WatchEvent[Any]]:
     """Parse all lines before yielding any event (see `windlass.aio.yield_to_loop`). Errors are raised in order."""
     events: list[WatchEvent] = []
     try:

@@ -13,7 +13,7 @@ import random
 from collections.abc import Callable, Iterable, KeysView, Mapping
 from contextlib import aclosing
 from functools import partial
-from typing import Any
+from typing import Any, Generic
 
 from prometheus_client import Counter
 
@@ -22,7 +22,8 @@ from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.label_index import Selection
 from windlass.apimachinery.meta import namespaced_name
 from windlass.apimachinery.scheme import Resource
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
+from windlass.boundary.callbacks import guarded_callback, guarded_index
 from windlass.client.backoff import jittered
 from windlass.client.client import Client, WatchEvent, list_pages
 from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction
@@ -31,7 +32,7 @@ from windlass.clock import Clock, housekeeping
 from windlass.errors import HIDDEN_OBJECTS, ApiError, GoneError, NotFoundError, UnavailableError
 from windlass.logs import get_logger
 
-Handler = Callable[[str, Obj | None, Obj | None], None]
+Handler = Callable[[str, ObjectT | None, ObjectT | None], None]
 """Called with ADDED (None, new), MODIFIED (old, new) or DELETED (last state, None). Must not block."""
 
 # The costs of handling one object and of matching its labels, for `slices`.
@@ -52,7 +53,7 @@ _VERSION_FIELDS = ("resourceVersion", "uid")
 log = get_logger(__name__)
 
 
-class Informer:
+class Informer(Generic[ObjectT_co]):
     """A local cache of a resource's objects, or of a selection of them. `run` keeps it current with a list and a watch.
 
     Cached objects have no managed fields and share equal parts, so never mutate them. With `fail_fast`, `run` raises
@@ -62,7 +63,7 @@ class Informer:
     def __init__(  # noqa: PLR0913 - what to follow, each by keyword
         self,
         client: Client,
-        resource: Resource,
+        resource: Resource[ObjectT_co],
         *,
         clock: Clock,
         namespace: str = "",
@@ -83,9 +84,9 @@ class Informer:
         }
         self._liveness = liveness_seconds
         self._fail_fast = fail_fast
-        self._indexer = Indexer()
+        self._indexer: Indexer[Any] = Indexer()
         self._parts = SharedParts()
-        self._handlers: dict[object, Handler] = {}
+        self._handlers: dict[object, Handler[Any]] = {}
         """By a token for each registration, in their order."""
         self._synced = asyncio.Event()
         self._was_not_served = asyncio.Event()
@@ -98,11 +99,11 @@ class Informer:
 
     # -- reading
 
-    def get(self, namespace: str, name: str) -> Obj | None:
+    def get(self, namespace: str, name: str) -> ObjectT_co | None:
         """Return a cached object, or None. Never mutate it."""
         return self._indexer.get((namespace, name))
 
-    def list(self, namespace: str = "") -> Objects:
+    def list(self, namespace: str = "") -> Objects[ObjectT_co]:
         """Return the cached objects of a namespace, or of all namespaces for ''. Never mutate them."""
         return self._indexer.list(namespace)
 
@@ -111,11 +112,11 @@ class Informer:
         """A live view of the namespace and name of every object."""
         return self._indexer.keys()
 
-    def add_index(self, name: str, function: IndexFunction) -> None:
+    def add_index(self, name: str, function: IndexFunction[ObjectT_co]) -> None:
         """Add an index. `function` returns the values under which `by_index` finds an object."""
-        self._indexer.add_index(name, function)
+        self._indexer.add_index(name, guarded_index(f"index {name}", function))
 
-    def by_index(self, name: str, value: str) -> Objects:
+    def by_index(self, name: str, value: str) -> Objects[ObjectT_co]:
         """Return the objects that have the value in the index."""
         return self._indexer.by_index(name, value)
 
@@ -127,30 +128,31 @@ class Informer:
         """Return a live view of the index values that have objects."""
         return self._indexer.index_values(name)
 
-    def select(self, selection: Selection) -> Objects:
+    def select(self, selection: Selection) -> Objects[ObjectT_co]:
         """Return the cached objects that a label selector matches, using an index. Never mutate them."""
         return self._indexer.select(selection)
 
-    async def select_in_slices(self, selection: Selection) -> Objects:
+    async def select_in_slices(self, selection: Selection) -> Objects[ObjectT_co]:
         """Like `select`, but let other tasks run if there are many candidates. Objects added meanwhile are left out."""
-        selected: Objects = []
+        selected: Objects[ObjectT_co] = []
         async for part in slices(self._indexer.candidates(selection), MATCH_COST):
             selected += self._indexer.matching(selection, part)
         return selected
 
-    def add_selector_index(self, name: str, function: SelectionsFunction) -> None:
+    def add_selector_index(self, name: str, function: SelectionsFunction[ObjectT_co]) -> None:
         """Add an index for `selecting`. `function` returns what an object, such as a Service, selects."""
-        self._indexer.add_selector_index(name, function)
+        self._indexer.add_selector_index(name, guarded_index(f"index {name}", function))
 
-    def selecting(self, name: str, namespace: str, labels: Mapping[str, str] | None) -> Objects:
+    def selecting(self, name: str, namespace: str, labels: Mapping[str, str] | None) -> Objects[ObjectT_co]:
         """Return the objects in a selector index that select an object with this namespace and these labels."""
         return self._indexer.selecting(name, namespace, labels)
 
-    def on_event(self, handler: Handler, *, replay: bool = False) -> Callable[[], None]:
+    def on_event(self, handler: Handler[ObjectT_co], *, replay: bool = False) -> Callable[[], None]:
         """Call `handler(event_type, old, new)` for every change, and return a function that removes the handler.
 
         With `replay`, the handler first receives every cached object as ADDED.
         """
+        handler = self._guarded(handler)
         token = object()
         self._handlers[token] = handler
         if replay:
@@ -158,17 +160,21 @@ class Informer:
                 self._notify((handler,), "ADDED", None, obj)
         return partial(self._remove_handler, token)
 
+    def _guarded(self, handler: Handler[Any]) -> Handler[Any]:
+        return guarded_callback(f"event handler for {self.resource.qualified}", handler)
+
     def _remove_handler(self, token: object) -> None:
         self._handlers.pop(token, None)
 
-    async def subscribe(self, handler: Handler) -> Callable[[], None]:
+    async def subscribe(self, handler: Handler[ObjectT_co]) -> Callable[[], None]:
         """Like `on_event` with `replay`, but let other tasks run during the replay. Use it for large collections.
 
         An object that changes before its turn is delivered once, in its latest state.
         """
+        handler = self._guarded(handler)
         pending = self._indexer.copy()
 
-        def forward(event_type: str, old: Obj | None, new: Obj | None) -> None:
+        def forward(event_type: str, old: ObjectT_co | None, new: ObjectT_co | None) -> None:
             if namespaced_name(new or old or {}) not in pending:
                 handler(event_type, old, new)
 
@@ -333,7 +339,7 @@ class Informer:
                 raise UnavailableError(f"the watch of {self.resource.qualified} was silent for {silent:.0f} s")
             await self._clock.sleep(self._liveness - silent)
 
-    def _handle_event(self, event: WatchEvent) -> None:
+    def _handle_event(self, event: WatchEvent[Any]) -> None:
         version = str(event.object["metadata"].get("resourceVersion") or "")
         if version:
             self._version = version
@@ -361,7 +367,9 @@ class Informer:
         if old is not None:
             self._notify(self._handlers.values(), "DELETED", last or old, None)
 
-    def _notify(self, handlers: Iterable[Handler], event_type: str, old: Obj | None, new: Obj | None) -> None:
+    def _notify(
+        self, handlers: Iterable[Handler[Any]], event_type: str, old: ObjView | None, new: ObjView | None
+    ) -> None:
         for handler in tuple(handlers):
             try:
                 handler(event_type, old, new)
@@ -374,7 +382,7 @@ def _is_same_version(old: Obj | None, new: Obj) -> bool:
     return old is not None and all(old["metadata"].get(key) == new["metadata"].get(key) for key in _VERSION_FIELDS)
 
 
-def _typed_items(page: Obj) -> list[Obj]:
+def _typed_items(page: ObjView) -> list[Obj]:
     """Return a list's items with the apiVersion and kind that lists leave out, and without their managed fields."""
     kind = str(page.get("kind") or "").removesuffix("List")
     typed = {"apiVersion": page.get("apiVersion"), "kind": kind}
@@ -394,20 +402,20 @@ class InformerFactory:
         self._client = client
         self._clock = clock
         self._fail_fast = fail_fast
-        self._informers: dict[tuple[Any, ...], Informer] = {}
-        self._new: asyncio.Queue[Informer] = asyncio.Queue()
-        self._users: dict[Informer, int] = {}
-        self._tasks: dict[Informer, asyncio.Task[None]] = {}
+        self._informers: dict[tuple[Any, ...], Informer[Any]] = {}
+        self._new: asyncio.Queue[Informer[ObjView]] = asyncio.Queue()
+        self._users: dict[Informer[ObjView], int] = {}
+        self._tasks: dict[Informer[ObjView], asyncio.Task[None]] = {}
 
     def informer(
         self,
-        resource: Resource,
+        resource: Resource[ObjectT],
         *,
         namespace: str = "",
         label_selector: str = "",
         field_selector: str = "",
         metadata_only: bool = False,
-    ) -> Informer:
+    ) -> Informer[ObjectT]:
         """Return the shared informer for a selection. If the factory is running, the informer starts at once.
 
         A request for metadata only reuses an existing informer of whole objects, to save a cache and a watch.
@@ -430,7 +438,7 @@ class InformerFactory:
         self._users[informer] = self._users.get(informer, 0) + 1
         return informer
 
-    def release(self, informer: Informer) -> None:
+    def release(self, informer: Informer[ObjView]) -> None:
         """Undo one call of `informer`, such as for a deleted CRD. The informer stops when its last user releases it."""
         self._users[informer] -= 1
         if self._users[informer]:

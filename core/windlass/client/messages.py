@@ -10,6 +10,7 @@ import orjson
 
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.status import from_status, to_status
+from windlass.apimachinery.types import ObjView
 from windlass.errors import ApiError, BadRequestError
 
 
@@ -58,7 +59,7 @@ class Transport(Protocol):
         ...
 
 
-def path_of(resource: Resource, namespace: str = "", name: str = "", subresource: str = "") -> str:
+def path_of(resource: Resource[ObjView], namespace: str = "", name: str = "", subresource: str = "") -> str:
     """Return the URL path of a collection, an object or a subresource. Raises BadRequestError for impossible names."""
     for part in (namespace, name):
         if part in {".", ".."}:

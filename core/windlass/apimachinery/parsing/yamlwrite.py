@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 import yaml
 
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import ObjView
 
 UNSAFE = re.compile(r"[\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """The control characters and line separators that JSON or YAML allow in a string."""
@@ -42,12 +42,12 @@ class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[mi
 _Dumper.add_representer(str, _Dumper.represent_text)
 
 
-def to_yaml(obj: Obj) -> str:
+def to_yaml(obj: ObjView) -> str:
     """Return a YAML document with sorted keys."""
     return escape_controls(yaml.dump(obj, Dumper=_Dumper, allow_unicode=True, width=NO_WRAPPING))
 
 
-def to_yaml_stream(objects: Iterable[Obj]) -> str:
+def to_yaml_stream(objects: Iterable[ObjView]) -> str:
     """Return one YAML document per object."""
     return "---\n".join(map(to_yaml, objects))
 

@@ -6,6 +6,7 @@ list.
 """
 
 import re
+from collections.abc import Mapping
 from typing import Any
 
 import orjson
@@ -34,7 +35,7 @@ def patch_types(*, custom: bool = False) -> tuple[str, ...]:
     return (JSON_PATCH, MERGE_PATCH, *(() if custom else (STRATEGIC_PATCH,)), APPLY_PATCH)
 
 
-def apply_json_patch(original: dict[str, Any], operations: Any, *, tests_are_conditions: bool = False) -> Any:
+def apply_json_patch(original: Mapping[str, Any], operations: Any, *, tests_are_conditions: bool = False) -> Any:
     """Apply a JSON Patch to a copy and return it; `original` and `operations` stay as they are.
 
     With `tests_are_conditions`, a failed `test` returns an unchanged copy.

@@ -2,11 +2,12 @@
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from functools import cached_property
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, TypeVar, cast
 
 import orjson
 
 from windlass import Obj, Resource
+from windlass.apimachinery.types import ObjectT
 from windlass.cli.connection import Connection
 from windlass.cli.toolkit.kinds import Kinds, path_of
 from windlass.cli.toolkit.targets import Target
@@ -45,18 +46,19 @@ class Scope:
             if not token:
                 return
 
-    def get(self, resource: Resource, name: str) -> Obj:
+    def get(self, resource: Resource[ObjectT], name: str) -> ObjectT:
         """Return an object. Raises NotFoundError."""
-        return self.read(path_of(resource, self.namespace, name))
+        return cast("ObjectT", self.read(path_of(resource, self.namespace, name)))
 
-    def items(self, resource: Resource, label_selector: str = "", field_selector: str = "") -> list[Obj]:
+    def items(self, resource: Resource[ObjectT], label_selector: str = "", field_selector: str = "") -> list[ObjectT]:
         """Return the selected objects, each with its `apiVersion` and `kind`."""
         params = {"labelSelector": label_selector, "fieldSelector": field_selector}
-        return [
+        found = [
             {"apiVersion": resource.api_version, "kind": page["kind"].removesuffix("List"), **item}
             for page in self.pages(path_of(resource, self.namespace), params)
             for item in page.get("items") or ()
         ]
+        return cast("list[ObjectT]", found)
 
     def patch(
         self, path: str, patch: object, field_manager: str, patch_type: str = "merge-patch", *, dry_run: bool = False

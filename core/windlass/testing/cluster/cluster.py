@@ -18,10 +18,11 @@ from contextlib import closing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self, TypeVar, overload
 
 from windlass.aio.loops import new_event_loop
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj, ObjectT, ObjView
 from windlass.client.client import Client
 from windlass.client.kubeconfig import load_kubeconfig
 from windlass.errors import WindlassError
@@ -174,22 +175,50 @@ class InProcessCluster:
         wanted = [obj for manifest in manifests for obj in objects.objects_of(manifest)]
         return self.run(lambda client: objects.apply_all(client, wanted, self._last_applied))
 
-    def patch(self, plural: str, name: str, changes: Mapping[str, Any], namespace: str = "default") -> Obj:
+    @overload
+    def patch(self, plural: str, name: str, changes: ObjView, namespace: str = "default") -> Obj: ...
+
+    @overload
+    def patch(self, plural: Resource[ObjectT], name: str, changes: ObjView, namespace: str = "default") -> ObjectT: ...
+
+    def patch(
+        self, plural: str | Resource[ObjView], name: str, changes: ObjView, namespace: str = "default"
+    ) -> ObjView:
         """Change some fields of an object with a JSON merge patch, and return it. Raises NotFoundError."""
         return self.run(lambda client: objects.patch(client, plural, name, changes, namespace))
 
-    def get(self, plural: str, name: str, namespace: str = "default") -> Obj:
-        """Return an object of a resource such as `pods` or `websites.example.org`. Raises NotFoundError."""
+    @overload
+    def get(self, plural: str, name: str, namespace: str = "default") -> Obj: ...
+
+    @overload
+    def get(self, plural: Resource[ObjectT], name: str, namespace: str = "default") -> ObjectT: ...
+
+    def get(self, plural: str | Resource[ObjView], name: str, namespace: str = "default") -> ObjView:
+        """Return an object of a resource such as `pods` or `websites.example.org`. Raises NotFoundError.
+
+        Each method that takes such a name also takes a `Resource`, whose type its result then has.
+        """
         return self.run(lambda client: objects.get(client, plural, name, namespace))
 
-    def list(self, plural: str, namespace: str = "default", *, label_selector: str = "") -> "list[Obj]":
+    @overload
+    def list(self, plural: str, namespace: str = "default", *, label_selector: str = "") -> "list[Obj]": ...
+
+    @overload
+    def list(
+        self, plural: Resource[ObjectT], namespace: str = "default", *, label_selector: str = ""
+    ) -> "list[ObjectT]": ...
+
+    def list(
+        self, plural: str | Resource[ObjView], namespace: str = "default", *, label_selector: str = ""
+    ) -> "list[Any]":
         """Return all objects of a namespace; '' means all namespaces."""
         return self.run(lambda client: objects.list_all(client, plural, namespace, label_selector))
 
-    def delete(self, plural: str, name: str, namespace: str = "default") -> None:
+    def delete(self, plural: str | Resource[ObjView], name: str, namespace: str = "default") -> None:
         """Delete an object as `kubectl delete --wait=false` does. Raises NotFoundError."""
         self.run(lambda client: objects.delete(client, plural, name, namespace))
 
+    @overload
     def wait_for(
         self,
         plural: str,
@@ -198,7 +227,28 @@ class InProcessCluster:
         *,
         namespace: str = "default",
         seconds: float = HANG_SECONDS,
-    ) -> Obj:
+    ) -> Obj: ...
+
+    @overload
+    def wait_for(
+        self,
+        plural: Resource[ObjectT],
+        name: str,
+        condition: Callable[[ObjectT], Any] = bool,
+        *,
+        namespace: str = "default",
+        seconds: float = HANG_SECONDS,
+    ) -> ObjectT: ...
+
+    def wait_for(
+        self,
+        plural: str | Resource[ObjView],
+        name: str,
+        condition: Callable[[Any], Any] = bool,
+        *,
+        namespace: str = "default",
+        seconds: float = HANG_SECONDS,
+    ) -> ObjView:
         """Wait until `condition(object)` is true, and return the object. An absent object is passed as {}.
 
         This uses a watch. With a virtual clock it advances time, by at most `seconds`. Raises TimeoutError with the

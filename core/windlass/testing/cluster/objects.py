@@ -15,7 +15,7 @@ from windlass.apimachinery.meta import is_condition_true
 from windlass.apimachinery.parsing.manifests import split_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
 from windlass.apimachinery.scheme import Resource
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.client.client import Client
 from windlass.client.discovery import DiscoveredResource, discover
@@ -26,6 +26,8 @@ from windlass.testing.cluster.merging import patch_for
 ESTABLISHED_SECONDS = 60.0
 STEP_SECONDS = 0.5
 """How far a virtual clock advances between two polls."""
+AnyResource = str | Resource[ObjView]
+"""A resource, or a name such as `pods` or `deployments.apps`."""
 
 
 class UnmetError(TimeoutError):
@@ -40,10 +42,15 @@ class UnmetError(TimeoutError):
 class Expectation:
     """An object and the condition to wait for."""
 
-    plural: str
+    resource: AnyResource
     name: str
     namespace: str
     condition: Callable[[Obj], Any]
+
+    @property
+    def plural(self) -> str:
+        """The resource's name."""
+        return _name_of(self.resource)
 
     def is_met(self, obj: Obj) -> bool:
         """Return whether the condition is true. A missing field counts as false."""
@@ -65,9 +72,15 @@ async def _find(client: Client, matches: Callable[[DiscoveredResource], bool], e
     return found
 
 
-async def resource_of(client: Client, plural: str) -> Resource:
-    """Return the resource with a name such as `pods` or `deployments.apps`. Raises NotFoundError."""
-    return await _find(client, lambda served: plural in (served.resource.plural, served.resource.qualified), plural)
+def _name_of(resource: AnyResource) -> str:
+    return resource if isinstance(resource, str) else resource.qualified
+
+
+async def resource_of(client: Client, wanted: AnyResource) -> Resource:
+    """Return a served resource. A name stands for its preferred version. Raises NotFoundError."""
+    name = _name_of(wanted)
+    found = await _find(client, lambda served: name in (served.resource.plural, served.resource.qualified), name)
+    return found if isinstance(wanted, str) else Resource(*wanted)
 
 
 def _namespace_for(resource: Resource, namespace: str) -> str:
@@ -138,19 +151,19 @@ async def _apply(client: Client, manifest: Obj, last_applied: Mapping[str, Obj])
     return await client.patch(resource, metadata["name"], changes, namespace)
 
 
-async def patch(client: Client, plural: str, name: str, changes: Mapping[str, Any], namespace: str) -> Obj:
+async def patch(client: Client, plural: AnyResource, name: str, changes: Mapping[str, Any], namespace: str) -> Obj:
     """Change one object with a JSON merge patch. Raises NotFoundError."""
     resource = await resource_of(client, plural)
     return await client.patch(resource, name, changes, _namespace_for(resource, namespace))
 
 
-async def get(client: Client, plural: str, name: str, namespace: str) -> Obj:
+async def get(client: Client, plural: AnyResource, name: str, namespace: str) -> Obj:
     """Return one object. Raises NotFoundError."""
     resource = await resource_of(client, plural)
     return await client.get(resource, name, _namespace_for(resource, namespace))
 
 
-async def list_all(client: Client, plural: str, namespace: str, label_selector: str) -> list[Obj]:
+async def list_all(client: Client, plural: AnyResource, namespace: str, label_selector: str) -> list[Obj]:
     """Return the objects of a resource."""
     resource = await resource_of(client, plural)
     found = await client.list(resource, _namespace_for(resource, namespace), label_selector=label_selector)
@@ -158,7 +171,7 @@ async def list_all(client: Client, plural: str, namespace: str, label_selector: 
     return items
 
 
-async def delete(client: Client, plural: str, name: str, namespace: str) -> None:
+async def delete(client: Client, plural: AnyResource, name: str, namespace: str) -> None:
     """Delete one object. Raises NotFoundError."""
     resource = await resource_of(client, plural)
     await client.delete(resource, name, _namespace_for(resource, namespace), propagation_policy="Background")
@@ -169,7 +182,7 @@ async def wait_watching(client: Client, expected: Expectation, seconds: float) -
     last: Obj = {}
     try:
         async with asyncio.timeout(seconds):
-            resource = await resource_of(client, expected.plural)
+            resource = await resource_of(client, expected.resource)
             namespace = _namespace_for(resource, expected.namespace)
             selector = f"metadata.name={expected.name}"
             found = await client.list(resource, namespace, field_selector=selector)
@@ -193,7 +206,7 @@ async def wait_watching(client: Client, expected: Expectation, seconds: float) -
 
 async def wait_virtually(client: Client, expected: Expectation, clock: SkippingClock, seconds: float) -> Obj:
     """Poll until the condition is true, and advance the virtual clock between polls. Raises TimeoutError."""
-    resource = await resource_of(client, expected.plural)
+    resource = await resource_of(client, expected.resource)
     end = clock.monotonic() + seconds
     last: Obj = {}
     while clock.monotonic() < end:

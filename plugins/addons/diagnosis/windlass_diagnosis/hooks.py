@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from windlass import Obj, Resource, hookspec
 from windlass_diagnosis.problem import Finding
@@ -26,8 +26,8 @@ class Check:
     """
 
     name: str
-    resource: Resource
-    examine: Callable[[Obj, "ClusterReader"], Iterable[Finding] | AsyncIterable[Finding]]
+    resource: Resource[Any]
+    examine: Callable[[Any, "ClusterReader"], Iterable[Finding] | AsyncIterable[Finding]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -287,7 +287,9 @@ class InformerClient(Client):
 
     transport: MemoryApi
 
-    async def watch(self, resource: Resource, namespace: str = "", **options: Any) -> AsyncGenerator[WatchEvent, None]:
+    async def watch(
+        self, resource: Resource[Any], namespace: str = "", **options: Any
+    ) -> AsyncGenerator[WatchEvent[Any], None]:
         """See `Client`."""
         params = {name: options.get(option, "") for option, name in WATCH_PARAMS.items()}
         target = _Target(resource.qualified, namespace if resource.namespaced else "")

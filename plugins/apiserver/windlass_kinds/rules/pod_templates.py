@@ -2,13 +2,13 @@
 
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.memoize import memoize_by_value
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_kinds.core.v1.pods.defaults import default_pod_spec
 from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 
 
 @memoize_by_value
-def comparable_template(template: Obj) -> Obj:
+def comparable_template(template: ObjView) -> Obj:
     """Return a pod template in the form in which equivalent templates are equal.
 
     The result is shared: do not change it.

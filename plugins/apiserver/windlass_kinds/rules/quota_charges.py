@@ -12,7 +12,7 @@ from typing import Any
 
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.quantity import add, compare, from_decimal, parse_quantity
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_kinds.core.v1.pods.quantities import Amounts, is_zero, minus, nonzero, plus
 from windlass_kinds.core.v1.quota.resource_quota import PENDING
 from windlass_kinds.rules.quota_usage import Sort, concerned, counts, missing, usage_of
@@ -188,7 +188,7 @@ class Sum:
         }
 
 
-def recount(quota: Obj, usages: Mapping[Sort, Iterable[Amounts]], is_settled: Callable[[Pending], bool]) -> Obj:
+def recount(quota: ObjView, usages: Mapping[Sort, Iterable[Amounts]], is_settled: Callable[[Pending], bool]) -> Obj:
     """Return the quota with its current limits and usage in its status, including the charges that are not settled.
 
     `usages` has the usage of each object, for every resource that could be counted. Other resources keep their usage.

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery.meta import annotations_of, is_being_deleted, labels_of
 from windlass.apimachinery.selectors import from_label_selector
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjectT
 from windlass_kinds.core.v1.volumes.access_modes import BETA_CLASS, storage_class_of
 from windlass_kinds.core.v1.volumes.annotations import BOUND_BY_CONTROLLER
 from windlass_kinds.rules.claimed_volumes import fits_node, is_claimed_by, storage_of
@@ -18,7 +18,7 @@ def claim_ref(volume: Mapping[str, Any]) -> Mapping[str, Any]:
     return (volume.get("spec") or {}).get("claimRef") or {}
 
 
-def keep_for(volume: Obj, claim: Mapping[str, Any]) -> Obj:
+def keep_for(volume: Mapping[str, Any], claim: Mapping[str, Any]) -> Obj:
     """Return a copy of a volume whose claimRef names the claim.
 
     If it named none before, mark it as bound by the controller.
@@ -77,8 +77,12 @@ def mismatch(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> str:
 
 
 def find_volume(
-    claim: Mapping[str, Any], volumes: Iterable[Obj], *, delayed: bool = False, node: Mapping[str, Any] | None = None
-) -> Obj | None:
+    claim: Mapping[str, Any],
+    volumes: Iterable[ObjectT],
+    *,
+    delayed: bool = False,
+    node: Mapping[str, Any] | None = None,
+) -> ObjectT | None:
     """Return the best volume for a claim.
 
     A volume whose claimRef names the claim is preferred. A `delayed` claim (WaitForFirstConsumer) takes no other volume
@@ -95,7 +99,7 @@ def find_volume(
     return next((volume for volume in free_volumes(claim, live) if node is None or fits_node(volume, node)), None)
 
 
-def free_volumes(claim: Mapping[str, Any], volumes: Iterable[Obj]) -> list[Obj]:
+def free_volumes(claim: Mapping[str, Any], volumes: Iterable[ObjectT]) -> list[ObjectT]:
     """Return the unbound volumes that match a claim, best first."""
     selector = from_label_selector(claim["spec"]["selector"]) if claim["spec"].get("selector") else None
     matching = [
@@ -124,13 +128,13 @@ def _name(volume: Mapping[str, Any]) -> str:
     return str(volume["metadata"]["name"])
 
 
-def default_class(classes: Iterable[Obj], is_default: Any) -> Obj | None:
+def default_class(classes: Iterable[ObjectT], is_default: Any) -> ObjectT | None:
     """Return the default StorageClass. If several are marked, the newest wins, then the first by name."""
     marked = sorted((storage_class for storage_class in classes if is_default(storage_class)), key=_name)
     return max(marked, key=lambda candidate: str(candidate["metadata"].get("creationTimestamp") or ""), default=None)
 
 
-def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
+def content_to_restore(contents: Iterable[ObjectT], name: str) -> ObjectT | None:
     """Return the content that the annotation names, once it is ready.
 
     Other contents belong to earlier snapshots of that name.

@@ -15,7 +15,7 @@ from typing import IO
 
 import orjson
 
-from windlass import Obj, WindlassError
+from windlass import Obj, ObjView, WindlassError
 from windlass.apis.resources import PODS
 from windlass.cli.toolkit.kinds import path_of
 from windlass.client import Client, HttpResponse, error_of, receive_output
@@ -30,7 +30,7 @@ CHUNK_BYTES = 32 * 1024
 
 def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
     scope: Scope,
-    pod: Obj,
+    pod: ObjView,
     container: str,
     command: Sequence[str],
     *,

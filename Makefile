@@ -153,6 +153,7 @@ test-vm:
 
 docs:
 	@.ci/setup venv
+	$(BIN)/python -m tests.meta.typed_objects
 	$(BIN)/python -m tests.meta.reference
 	$(BIN)/mkdocs build
 

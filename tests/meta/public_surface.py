@@ -21,7 +21,7 @@ import pluggy
 RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = [f"windlass.{name}" for name in ("plugin.interfaces", "plugin.hostfs", "testing.conformance", "objects")]
 PACKAGES += ["windlass_kinds.objects", "windlass_hostlib.hostnet"]
-MODULES = ["kinds", "client", "apis.resources", "commands", "documents", "operators", "plugin.reports"]
+MODULES = ["kinds", "client", "apis.resources", "commands", "documents", "operators", "plugin.reports", "typed"]
 MODULES += [f"plugin.{name}" for name in ("apiserver", "contexts", "formats", "node_workers", "traces")]
 MODULES += [
     "errors",
@@ -128,6 +128,11 @@ def importable_names():
     return {(module, name) for module in modules for name in exported(import_module(module))} - INTERNAL
 
 
+def typed_names():
+    """Return the generated names of `windlass.typed`, which the reference does not list."""
+    return {("windlass.typed", name) for name in import_module("windlass.typed.built_in").__all__}
+
+
 def shown_imports(root):
     """Return every (module, name) that the docs, templates and examples import."""
     files = [root / "README.md", *root.glob("docs/**/*.md"), *root.glob("core/windlass/cli/templates/**/*.tmpl")]
@@ -221,5 +226,5 @@ def write(entries):
 
 if __name__ == "__main__":
     checkout = Path(__file__).parents[2]
-    public_names = importable_names() | shown_imports(checkout) | documented_names(checkout)
+    public_names = importable_names() | typed_names() | shown_imports(checkout) | documented_names(checkout)
     write(json.loads(RECORD.read_text()) | surface(public_names))

@@ -15,8 +15,8 @@ from tests.support.repository import ROOT
 IMPORT = re.compile(r"^ *(?:from ([\w.]+) import [\w(]|import ([\w.]+)(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 ADDON_OF = {package.name: name for name in NAMES for package in packages_of(ADDONS / name)}
 KUBERNETES = [ROOT / "hostagent", *(folder for folder in ROOT.glob("plugins/*") if folder != ADDONS)]
-TEST_KIT = ("windlass/testing/", "windlass_pytest/", "/templates/")
-"""What runs only in tests, whose libraries are the author's to install."""
+TEST_KIT = ("windlass/testing/", "windlass_pytest/", "/templates/", "windlass/typed/mypy_plugin.py")
+"""What runs only in tests and checks, whose libraries are the author's to install."""
 
 
 def imported_by(*folders):
@@ -51,8 +51,9 @@ def test_an_addons_dependencies_are_the_imported_libraries(name):
 
 
 def test_cores_dependencies_are_the_imported_libraries():
-    """Only the scheduler's Protocols import NumPy, and the scheduler brings it."""
-    assert names(project_of(ROOT / "core")["project"]["dependencies"]) == libraries_of(ROOT / "core") - {"numpy"}
+    """Only the scheduler's Protocols import NumPy, and the scheduler brings it. Only type checkers read typing_extensions."""
+    used = libraries_of(ROOT / "core") - {"numpy", "typing-extensions"}
+    assert names(project_of(ROOT / "core")["project"]["dependencies"]) == used
 
 
 def test_the_root_adds_what_its_plugins_import_besides_cores_libraries():

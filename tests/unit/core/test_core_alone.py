@@ -15,6 +15,11 @@ from windlass.errors import ConfigError
 from windlass.testing.cluster import parts
 
 WITH_NUMPY = {"plugin/interfaces/arrays.py": {"numpy"}, "plugin/interfaces/per_node.py": {"numpy"}}
+FOR_TYPE_CHECKERS = {
+    "apimachinery/types.py": {"typing_extensions"},
+    "typed/__init__.py": {"typing_extensions"},
+    "typed/mypy_plugin.py": {"mypy"},
+}
 IMPORT = re.compile(r"^ *(?:import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$|from (\w+)[\w.]* import )", re.MULTILINE)
 
 
@@ -29,7 +34,7 @@ def test_the_core_imports_only_what_it_declares():
         name, source = path.relative_to(package).as_posix(), path.read_text()
         if not name.startswith("testing/") and {a or b for a, b in IMPORT.findall(source)} - allowed:
             undeclared[name] = imported_packages(source) - allowed
-    assert {name: packages for name, packages in undeclared.items() if packages} == WITH_NUMPY
+    assert {name: packages for name, packages in undeclared.items() if packages} == WITH_NUMPY | FOR_TYPE_CHECKERS
 
 
 def imported_packages(source):

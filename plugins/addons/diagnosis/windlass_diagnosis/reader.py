@@ -8,7 +8,7 @@ import asyncio
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar, cast
 
 import orjson
 
@@ -17,6 +17,7 @@ from windlass.apis.resources import EVENTS
 from windlass.client import Client, list_pages
 from windlass.clock import is_future, parse_rfc3339
 from windlass.errors import BadRequestError
+from windlass.typed import ObjectT
 
 T = TypeVar("T")
 MAX_LOOKUPS = 1000
@@ -85,10 +86,10 @@ class ClusterReader:
         """Return the seconds since an object was created."""
         return self.seconds_since(obj["metadata"].get("creationTimestamp"))
 
-    async def get(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
+    async def get(self, resource: Resource[ObjectT], name: str, namespace: str = "") -> ObjectT | None:
         """Return an object, or None if it does not exist. Raises UnreadableError."""
 
-        async def read() -> Obj | None:
+        async def read() -> ObjectT | None:
             try:
                 return await self._client.get(resource, name, namespace)
             except NotFoundError:
@@ -100,20 +101,23 @@ class ClusterReader:
             return None
         return await self.once(("get", resource, namespace, name), read)
 
-    async def find(self, resource: Resource, namespace: str = "", label_selector: str = "") -> Sequence[Obj]:
+    async def find(
+        self, resource: Resource[ObjectT], namespace: str = "", label_selector: str = ""
+    ) -> Sequence[ObjectT]:
         """Return the objects of a namespace that match the selector. Raises UnreadableError."""
 
-        async def read() -> list[Obj]:
+        async def read() -> list[ObjectT]:
             return [_lean(obj) async for obj in self.scan(resource, namespace, label_selector=label_selector)]
 
         return await self.once(("find", resource, namespace, label_selector), read)
 
-    async def scan(self, resource: Resource, namespace: str = "", **options: Any) -> AsyncIterator[Obj]:
+    async def scan(self, resource: Resource[ObjectT], namespace: str = "", **options: Any) -> AsyncIterator[ObjectT]:
         """Yield objects without keeping them. `options` are those of `Client.list`. Raises UnreadableError."""
         try:
             async for page in list_pages(self._client, resource, namespace, **options):
+                kind = page["kind"].removesuffix("List")
                 for obj in page["items"]:
-                    yield {"apiVersion": resource.api_version, "kind": page["kind"].removesuffix("List"), **obj}
+                    yield cast("ObjectT", {"apiVersion": resource.api_version, "kind": kind, **obj})
         except ApiError as error:
             raise self.skip(resource.plural, error.message) from error
 
@@ -279,7 +283,7 @@ class ClusterReader:
             self._node_seconds[budget == "history"] += self._clock.monotonic() - started
 
 
-def _lean(obj: Obj) -> Obj:
+def _lean(obj: ObjectT) -> ObjectT:
     """Drop the managed fields of an object that is kept. They are about half of its size."""
     obj["metadata"].pop("managedFields", None)
     return obj

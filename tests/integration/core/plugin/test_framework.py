@@ -109,9 +109,9 @@ def reader(core, variables, tmp_path):
 
 
 def check_installation(core):
-    """It is within its limits, and every module outside the test kit imports."""
+    """It is within its limits, and every module imports, except the test kit and the mypy plugin."""
     files = [path.relative_to(core.packages) for path in (core.packages / "windlass").rglob("*.py")]
-    files = [path for path in files if path.parts[1] != "testing"]
+    files = [path for path in files if path.parts[1] != "testing" and path.stem != "mypy_plugin"]
     assert files
     size = subprocess.check_output(["du", "-smL", "--exclude=pip", "--exclude=pip-*", core.packages], text=True)
     assert int(size.split()[0]) <= MAX_MEGABYTES

@@ -72,6 +72,12 @@ class PluginReportStrategy(Strategy):
         """Allow colons."""
         return validate_path_segment(name)
 
+    def selectable_fields(self, obj: Obj) -> dict[str, str]:
+        """Select the reports with a failure, so that a diagnosis need not read those of all nodes."""
+        plugins = (obj.get("spec") or {}).get("plugins") or ()
+        is_failing = any(plugin["state"] == "failed" or plugin.get("failures") for plugin in plugins)
+        return {"failing": "true" if is_failing else "false"}
+
     def validate(self, obj: Obj) -> list[FieldError]:
         """Require the name that belongs to the process, because access is granted by name."""
         spec = obj.get("spec") or {}

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Decision, UserInfo
+from windlass.aio import contained
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.authn import Attributes, ObjectReader, Rules
 from windlass_dashboard.pages import Page
@@ -70,7 +71,8 @@ def read_pages(pages_hook: PagesHook) -> tuple[dict[str, bytes], list[str]]:
     listed = {}
     errors = []
     try:
-        pages = [page for result in pages_hook() for page in result]
+        with contained():
+            pages = [page for result in pages_hook() for page in result]
     except Exception as error:
         log.exception("dashboard_pages_failed")
         pages = []

@@ -6,9 +6,10 @@ from collections.abc import AsyncIterable, Sequence
 from typing import NamedTuple
 
 from windlass import Clock, Obj, Resource
-from windlass.apis.resources import PODS
+from windlass.aio import contained
+from windlass.apis.resources import PLUGINREPORTS, PODS
 from windlass.logs import get_logger
-from windlass_diagnosis.checks import deleted
+from windlass_diagnosis.checks import deleted, plugins
 from windlass_diagnosis.checks.finalizers import stuck_deletion
 from windlass_diagnosis.checks.workloads import ROLLOUT_STUCK
 from windlass_diagnosis.formats import reworded, wording_of
@@ -75,6 +76,15 @@ class Examination:
         self._is_deleted = True
         await self._run_contained(Check("deleted-pods", resource, deleted.examine_deleted), obj)
 
+    async def examine_handlers(self, resource: Resource, obj: Obj) -> None:
+        """Report the plugins that have failed for the one object that the user has named."""
+        await self._run_contained(Check("handlers", resource, plugins.examine_handled), obj)
+
+    async def examine_plugins(self, namespace: str) -> None:
+        """Report the plugins that have failed in a namespace or, with '', anywhere."""
+        for plugin in await plugins.failing_plugins(self._cluster, namespace):
+            await self._run_contained(Check("plugins", PLUGINREPORTS, plugins.examine), plugin)
+
     def report(self, *, is_unlimited: bool = False) -> Obj:
         """Return the response: errors first, then by object."""
         ordered = sorted(self._problems.items(), key=lambda item: (item[1]["severity"], item[0].subject))
@@ -112,10 +122,11 @@ class Examination:
         timeout = asyncio.timeout(CHECK_SECONDS - self._seconds[check.name])
         try:
             async with timeout:
-                await self._run(check, obj)
+                with contained():
+                    await self._run(check, obj)
         except UnreadableError:
             pass  # the reader has listed it in `skipped`
-        except (Exception, SystemExit):
+        except Exception:
             # One odd object must not hide the problems of the others, but a check that hangs is not called again.
             if timeout.expired():
                 self._failed.add(check.name)

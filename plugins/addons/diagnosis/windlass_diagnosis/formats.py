@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from windlass import Obj, ObjView
+from windlass.aio import contained
 from windlass.logs import get_logger
 from windlass_diagnosis.hooks import Wording
 from windlass_diagnosis.owners import top_owner_of
@@ -84,7 +85,8 @@ class _Terms:
 
 def _from_hook(obj: Obj, cluster: ClusterReader) -> Wording | None:
     try:
-        wording = cluster.wording_hook(obj=obj)
+        with contained():
+            wording = cluster.wording_hook(obj=obj)
         if wording is None or isinstance(wording, Wording):
             return wording
     except Exception:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any
 
 from windlass import Clock, NotFoundError, Obj, Resource
-from windlass.aio import each
+from windlass.aio import contained, each
 from windlass.apis.resources import (
     CONFIGMAPS,
     INGRESSES,
@@ -103,7 +103,9 @@ async def _examine_one(
             await examination.examine_deleted(resource, obj | {"metadata": {"namespace": namespace, "name": name}})
             return
         raise _not_found(resource, name, namespace, await deleted.describe_end(cluster))
-    objects = await related(resource, await _require(cluster, resource, name, namespace), cluster)
+    named = await _require(cluster, resource, name, namespace)
+    await examination.examine_handlers(resource, named)
+    objects = await related(resource, named, cluster)
     async for found in each(objects, EXAMINATION_MICROSECONDS):
         await examination.examine(*found)
 
@@ -116,6 +118,7 @@ async def _examine_named(examination: Examination, cluster: ClusterReader, name:
             named += [(resource, obj) for obj in await _named(resource, name, namespace, cluster)]
     objects = {}
     for resource, named_obj in named:
+        await examination.examine_handlers(resource, named_obj)
         for related_resource, obj in await related(resource, named_obj, cluster):
             objects[obj["metadata"]["uid"]] = related_resource, obj
     async for found in each(list(objects.values()), EXAMINATION_MICROSECONDS):
@@ -154,6 +157,7 @@ async def _named(resource: Resource, name: str, namespace: str, cluster: Cluster
 
 
 async def _examine_all(examination: Examination, cluster: ClusterReader, namespace: str) -> None:
+    await examination.examine_plugins(namespace)
     if namespace:
         with suppress(UnreadableError):
             await examination.examine(NAMESPACES, await _require(cluster, NAMESPACES, namespace))
@@ -202,7 +206,8 @@ async def _resource_of(kind: str, client: Client) -> Resource:
 def _checks(checks_hook: ChecksHook, cluster: ClusterReader) -> Sequence[Check]:
     """Return the checks of all plugins. If the hook fails, the built-in ones still run."""
     try:
-        checks = [check for result in checks_hook() for check in result]
+        with contained():
+            checks = [check for result in checks_hook() for check in result]
     except Exception:
         log.exception("diagnosis_hook_failed")
         cluster.skip("checks of plugins", "register_diagnosis_checks failed; see the API server's log")

@@ -69,6 +69,7 @@ nav:
       - extend/tutorial.md
       - extend/plugins.md
       - extend/operators.md
+      - extend/typed_objects.md
       - extend/api_server.md
       - extend/drivers.md
       - extend/runtimes.md
@@ -116,4 +117,5 @@ nav:
           - decisions/0024-wireguard.md
           - decisions/0025-forked-servers.md
           - decisions/0026-remote-file-system.md
+          - decisions/0027-plugin-boundary.md
       - reference/limits.md

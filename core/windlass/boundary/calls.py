@@ -127,7 +127,9 @@ class Call:
     def __exit__(self, _type: object, error: BaseException | None, _traceback: TracebackType | None) -> None:
         if self._slow_timer is not None:
             self._slow_timer.cancel()
-        self.boundary.failures.end_overdue(self)
+        overdue = self.boundary.failures.end_overdue(self)
+        if overdue and isinstance(error, asyncio.CancelledError):  # the caller has given up, so it stays a failure
+            self.boundary.failures.add(self.name, self.subject, f"{self.name} was cancelled because it did not return")
         if not isinstance(error, GeneratorExit):  # the garbage collector closes a coroutine in any context
             CURRENT_CALL.reset(self._token)
         if error is None:

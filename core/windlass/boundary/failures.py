@@ -54,9 +54,9 @@ class Failures:
         """Record a call that is still running, until `end_overdue` gets the same token."""
         self._overdue[token] = Failure(call, subject, message, datetime.now(UTC), float("inf"))
 
-    def end_overdue(self, token: Hashable) -> None:
-        """Forget a call that has ended."""
-        self._overdue.pop(token, None)
+    def end_overdue(self, token: Hashable) -> bool:
+        """Forget a call that has ended, and return whether it was overdue."""
+        return self._overdue.pop(token, None) is not None
 
     def pause(self, call: str, subject: str) -> None:
         """Make `is_paused` true for `PAUSE_SECONDS`."""

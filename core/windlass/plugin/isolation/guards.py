@@ -20,6 +20,8 @@ from windlass.plugin.isolation.inline import NamedAuthenticator, NamedAuthorizer
 Guard = Callable[[Any, PluginCalls, str], Any]
 RESPONSES = (WindlassError, NotImplementedError)
 """The exceptions with which a driver declines."""
+SLOW_METRIC_SECONDS = 5.0
+"""Below the time after which the autoscaler gives up."""
 
 
 def _unchanged(built: Any, _calls: PluginCalls, _name: str) -> Any:
@@ -31,11 +33,9 @@ def _wrapped_in(guard: Callable[[Any, PluginCalls], Any]) -> Guard:
 
 
 def _host_driver(hook: str, driver: Any, calls: PluginCalls, name: str) -> Any:
-    from windlass.plugin.isolation.contracts import KINDS  # noqa: PLC0415 - only third parties need every interface
-    from windlass.plugin.isolation.guarded_driver import guard_driver  # noqa: PLC0415
+    from windlass.plugin.isolation.host_drivers import guard_host_driver  # noqa: PLC0415 - it imports every interface
 
-    errors = Errors(expected=RESPONSES, unchanged=(OSError,), raised=KINDS[hook].error)
-    return guard_driver(driver, calls, errors, KINDS[hook].protocols, f"{name} ")
+    return guard_host_driver(hook, driver, calls, name)
 
 
 def _driver(protocol: str, errors: Errors, driver: Any, calls: PluginCalls, name: str) -> Any:
@@ -44,7 +44,12 @@ def _driver(protocol: str, errors: Errors, driver: Any, calls: PluginCalls, name
     return guard_driver(driver, calls, errors, [resolve_name(protocol)], f"{name} ")
 
 
-_IN_SERVERS = Errors(expected=RESPONSES, unchanged=(OSError,))
+def _metrics_source(source: Any, calls: PluginCalls, name: str) -> Any:
+    calls.slow_seconds = min(calls.slow_seconds, SLOW_METRIC_SECONDS)
+    errors = Errors(expected=RESPONSES, unchanged=(Exception,))  # the autoscaler's condition has the text
+    return _driver("windlass.plugin.interfaces.metrics:MetricsSource", errors, source, calls, name)
+
+
 _IN_STORES = Errors(expected=RESPONSES, unchanged=(OSError,), shows_text=False)
 _FOR_FILES = Errors(expected=RESPONSES, raised=PluginError)
 _BY_SPEC: Mapping[Callable[[], object], Guard] = {
@@ -57,9 +62,7 @@ _BY_SPEC: Mapping[Callable[[], object], Guard] = {
     hookspecs.register_schedulers: guarded_factory,
     hookspecs.register_scheduler_plugins: _wrapped_in(GuardedMethods),
     hookspecs.register_controllers: GuardedController,
-    hookspecs.register_metrics_sources: partial(
-        _driver, "windlass.plugin.interfaces.metrics:MetricsSource", _IN_SERVERS
-    ),
+    hookspecs.register_metrics_sources: _metrics_source,
     **{
         spec: partial(_host_driver, spec.__name__)
         for spec in (

@@ -23,8 +23,21 @@ def result_problem(method: Callable[..., Any], result: Any) -> str:
     hint = _returned(method)
     if _is_usable(result, hint) or (result is None and method.__name__ in MAY_OMIT_RESULT):
         return ""
-    wanted = hint.__name__ if isinstance(hint, type) else inspect.formatannotation(hint)
-    return f"returned {type(result).__name__}, not {wanted}"
+    if type(result) is hint:
+        return f"returned a {_name_of(hint)} with a field of the wrong type"
+    return f"returned {type(result).__name__}, not {_name_of(hint)}"
+
+
+def item_problem(method: Callable[..., Any] | None, item: Any) -> str:
+    """Return why an item of the stream that a Protocol's method returns is unusable, or ''."""
+    hints = get_args(_returned(method)) if method else ()
+    if not hints or _is_usable(item, hints[0]):
+        return ""
+    return f"yielded {type(item).__name__}, not {_name_of(hints[0])}"
+
+
+def _name_of(hint: Any) -> str:
+    return hint.__name__ if isinstance(hint, type) else inspect.formatannotation(hint)
 
 
 def returned_protocol(method: Callable[..., Any]) -> type | None:
@@ -67,9 +80,22 @@ def _has_interface(value: Any, origin: type, arguments: tuple[Any, ...]) -> bool
     if _is_protocol(origin):
         return any(hasattr(value, name) for name in methods_of(origin))
     if dataclasses.is_dataclass(origin):
-        return isinstance(value, origin) or any(hasattr(value, field.name) for field in dataclasses.fields(origin))
+        return _has_fields(value, origin)
     if issubclass(origin, Mapping):
         return hasattr(value, "keys")
     if isinstance(value, list | tuple) and issubclass(origin, Iterable) and len(arguments) == 1:
-        return not value or _is_usable(value[0], arguments[0])
+        return all(_is_usable(item, arguments[0]) for item in value)
     return not issubclass(origin, Iterable) or isinstance(value, Iterable)
+
+
+def _has_fields(value: Any, declared: Any) -> bool:
+    """Return whether a value resembles a data class. Its numbers and mappings are checked, because loops use them."""
+    fields = [field for field in dataclasses.fields(declared) if hasattr(value, field.name)]
+    for field in fields:
+        found = getattr(value, field.name)
+        if field.type in (int, float) and found is not None and not isinstance(found, Number):
+            return False
+        is_required = field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING
+        if is_required and get_origin(field.type) is Mapping and not hasattr(found, "keys"):
+            return False
+    return bool(fields) or isinstance(value, declared)

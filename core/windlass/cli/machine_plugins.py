@@ -46,9 +46,8 @@ class MachinePlugins:
         except ConfigError as error:
             unread = unread or str(error)
             config = load_config(None).plugins
-        remembered = filter(None, options.get("plugins_dirs", "").split(os.pathsep))
-        directories = tuple(dict.fromkeys((*config.directories, *remembered)))
-        return replace(cls.of_config(replace(config, directories=directories)), unread=unread)
+        files = find_cluster_files(config, options.get("plugins_dirs", ""))
+        return replace(cls.of_config(config), files=files, unread=unread)
 
     def why_excluded(self, plugin: str) -> str:
         """Return why the configuration keeps a third-party plugin from loading, or ''."""
@@ -75,6 +74,12 @@ class MachinePlugins:
         if site.ENABLE_USER_SITE:  # pip may have created it since this process started
             path.append(site.getusersitepackages())
         return path
+
+
+def find_cluster_files(config: PluginsConfig, plugins_dirs: str) -> list[PluginFile]:
+    """Return the plugin files of a cluster with this configuration and this `--plugins-dir`."""
+    remembered = filter(None, plugins_dirs.split(os.pathsep))
+    return find_files(dict.fromkeys((*config.directories, *remembered)))
 
 
 def describe_unread(data_dir: DataDir) -> str:

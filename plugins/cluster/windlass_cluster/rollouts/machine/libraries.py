@@ -3,14 +3,13 @@
 It reads only metadata, because the helper runs no third-party code.
 """
 
-import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from windlass.cli.machine_plugins import find_cluster_files
 from windlass.config import load_config
 from windlass.config.cluster_plugins import read_paths
-from windlass.plugin.files import find_files
 from windlass.plugin.loading.requirements import describe_unmet, find_newly_unmet, read_packages
 from windlass.plugin.loading.shared_modules import find_shared_modules
 from windlass_cluster.rollouts.directory import RolloutDir
@@ -31,8 +30,7 @@ def current_path(host: Host) -> list[str]:
 def check_change(host: Host, new_path: Sequence[str]) -> None:
     """Raise RolloutError if a new module path has conflicts that the current one has not."""
     config = load_config(Path(host.cluster.config) if host.cluster.config else None).plugins
-    remembered = filter(None, host.cluster.plugins_dirs.split(os.pathsep))
-    files = find_files([*config.directories, *remembered])
+    files = find_cluster_files(config, host.cluster.plugins_dirs)
     before = read_packages(current_path(host), files)
     after = read_packages(new_path, files)
     conflicts = [describe_unmet(need, after, "would have") for need in find_newly_unmet(before, after)]

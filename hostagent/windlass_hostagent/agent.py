@@ -10,19 +10,19 @@ from typing import Any
 from prometheus_client import REGISTRY, CollectorRegistry, Gauge
 
 from windlass import Clock, ConfigError, Obj, RuntimeDriverError
-from windlass.aio import wait_event
+from windlass.aio import first, wait_event
 from windlass.apimachinery.quantity import int_value
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, NODES, PODS, SERVICES
 from windlass.client import EventRecorder, Informer
 from windlass.client.delegation import DelegatedAccess
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts
-from windlass.plugin.interfaces.degradation import Degradation
+from windlass.plugin.interfaces.degradation import Degradation, DegradationReporting
 from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.dns import DnsDriver, NodeDnsConfig
 from windlass.plugin.interfaces.lifecycle import ContainerListener
 from windlass.plugin.interfaces.named_volumes import VolumeNaming
-from windlass.plugin.interfaces.network import NetworkDriver, NodeAddressing, NodeNetworkConfig, PeerRouting
+from windlass.plugin.interfaces.network import NetworkDriver, NodeNetworkConfig, PeerRouting
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyDriver
 from windlass.plugin.interfaces.pulls import ImageProvider
@@ -47,7 +47,6 @@ from windlass_hostagent.node.network import (
     NodeNetwork,
     address_problems,
     api_addresses,
-    dns_addresses,
 )
 from windlass_hostagent.node.peers import NodePeers, pod_cidrs, previous_pod_cidrs, remember_pod_cidrs
 from windlass_hostagent.node.registration import node_object, register_node
@@ -67,7 +66,7 @@ from windlass_hostagent.pods.status.stale import withdraw_stale_readiness
 from windlass_hostagent.pods.steps.devices import why_unusable
 from windlass_hostagent.pods.steps.images import ImagePuller
 from windlass_hostagent.pods.steps.node_files import SIMULATED
-from windlass_hostagent.pods.steps.own_runtime import default_runtime
+from windlass_hostagent.pods.steps.own_runtime import as_monitored, default_runtime, monitored
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
 from windlass_hostagent.policies.dns import DnsRules
@@ -158,7 +157,9 @@ class HostAgent:
     ) -> None:
         self.settings = settings
         self._client = client
+        runtime = monitored(runtime, clock)
         self._runtime = runtime
+        self._router = as_monitored(runtime)
         self._network = network
         self._clock = clock
         self._namespaces: Informer | None = None
@@ -203,7 +204,11 @@ class HostAgent:
                 self.context.volumes.prepare_claim = self._docker_volumes.attach
         self._protected_ips: Container[str] = ()
         self._nodes: Informer | None = None
+        self._node_addresses: Sequence[str] = ()
+        self._dns_addresses: Sequence[str] = ()
         self._proxier: ServiceProxier | None = None
+        extensions: list[Extension[Any]] = [*self.context.devices.brokers.extensions, *settings.workers]
+        self._reporting = [extension.guarded(DegradationReporting) for extension in extensions]
         self.pods = PodManager(self.context)
         usage = self.context.volumes.usage if self.context.volumes else no_volumes
         self.maintenance = NodeMaintenance(
@@ -277,6 +282,12 @@ class HostAgent:
 
         `on_runtime` is called in a thread once the runtime responds, before anything is created on the host.
         """
+        if self._router is None:
+            await self._run(on_runtime)
+        else:
+            await first(self._router.run(), self._run(on_runtime))
+
+    async def _run(self, on_runtime: Callable[[], None] | None) -> None:
         resume_from_journal(self.settings.data_dir)
         host = self.settings.listen or self.settings.node_ip
         listener = bind(host, self.settings.port, fallback=self.settings.port_fallback) if self.settings.tls else None
@@ -334,6 +345,8 @@ class HostAgent:
         self.pods.mirrors = mirrors
         lease = NodeLease(self._client, node, self._clock, self.settings.lease_seconds)
         reporter = NodeStatusReporter(self.context, static, self._measure)
+        if self._router is not None:
+            self._router.on_change(reporter.poke)
         started = asyncio.Event()
         async with asyncio.TaskGroup() as group:
             group.create_task(self._recorder.run(), name="events")
@@ -451,6 +464,8 @@ class HostAgent:
             network.use_api(NodeAccess(informer, self._client, self._clock))
             group.create_task(network.follow_nodes(), name="network-nodes")
         await node_network.set_up()
+        self._node_addresses = node_network.node_addresses
+        self._dns_addresses = node_network.dns_addresses if self.settings.dns else ()
         group.create_task(node_network.maintain(), name="network")
         remember_pod_cidrs(self.settings.data_dir, pod_cidrs(node))
         if isinstance(network, PeerRouting):
@@ -467,7 +482,6 @@ class HostAgent:
         """Start the EndpointSlice informer, and the proxy for Services and host ports."""
         context = self.context
         driver = self.settings.proxy
-        network = self._network
         if context.services is None or context.endpoint_slices is None:
             return
         group.create_task(context.endpoint_slices.run(), name="endpoint-slices")
@@ -479,7 +493,7 @@ class HostAgent:
             node_ips=context.host_ips,
             pod_cidrs=[*self.settings.cluster_cidrs, *pod_cidrs(node)],
             service_cidrs=self.settings.service_cidrs,
-            source_addresses=network.node_addresses() if isinstance(network, NodeAddressing) else (),
+            source_addresses=self._node_addresses,
             foreign_ips=self._protected_ips,
         )
         informers = context.services, context.endpoint_slices, pods
@@ -491,7 +505,7 @@ class HostAgent:
             recorder=self._recorder,
             clock=self._clock,
             degraded=context.degraded,
-            dns_addresses=dns_addresses(network) if self.settings.dns else (),
+            dns_addresses=self._dns_addresses,
             reachability=reachability,
         )
         proxier.note_node(context.node or node)
@@ -519,7 +533,7 @@ class HostAgent:
         policies = Informer(self._client, NETWORKPOLICIES, clock=self._clock)
         group.create_task(policies.run(), name="network-policies")
         dns = None
-        addresses = dns_addresses(self._network) if self.settings.dns else ()
+        addresses = self._dns_addresses
         if addresses and self.context.services is not None:
             dns = DnsRules(driver, addresses, self.context.services, self._follow_namespaces(group), self._recorder)
         enforcer = self.context.policies = PolicyEnforcer(
@@ -540,7 +554,7 @@ class HostAgent:
         if self.settings.dns is None or network is None or context.services is None or context.endpoint_slices is None:
             return
         config = NodeDnsConfig(
-            addresses=dns_addresses(network),
+            addresses=self._dns_addresses,
             domain=context.options.dns.domain,
             pod_cidrs=[*self.settings.cluster_cidrs, *pod_cidrs(node)],
             service_cidrs=self.settings.service_cidrs,
@@ -557,6 +571,7 @@ class HostAgent:
         view.neighbours = context.neighbours
         group.create_task(dns.run(config, view, self._clock), name="dns")
         await wait_event(dns.tried, self._clock, START_SECONDS)
+        dns.report_if_silent()
 
     async def _measure(self) -> NodeHealth:
         """Collect the input of the Node's conditions. A runtime that hangs is reported after a timeout."""
@@ -577,7 +592,5 @@ class HostAgent:
             problems += [f"container runtime network not ready: {problem}"] if problem else []
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
         others = *self.settings.volumes.values(), self.context.devices, self.context.listeners
-        workers = [worker.driver for worker in self.settings.workers]
-        brokers = self.context.devices.brokers.drivers
-        degraded = await self.context.degraded.collect((*drivers, *others, *brokers, *workers))
+        degraded = await self.context.degraded.collect((*drivers, *others, *self._reporting))
         return NodeHealth(self.maintenance.pressure(), problems, degraded, await self.maintenance.forecasts())

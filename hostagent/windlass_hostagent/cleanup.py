@@ -30,6 +30,7 @@ from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.history import PodHistory, history_path
 from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import KILLED, LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
+from windlass_hostagent.pods.steps.own_runtime import as_router
 from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
 from windlass_hostagent.pods.volumes.manager import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
@@ -45,6 +46,7 @@ SHOWN_ERRORS = 5
 UNMOUNT_SECONDS = 60.0
 """Without any progress."""
 MAY_RUN = (ContainerState.RUNNING, ContainerState.UNKNOWN)
+EXTRA_RUNTIME_SECONDS = 30.0
 log = get_logger(__name__)
 
 
@@ -223,6 +225,28 @@ async def clean_up(
     if network is not None:
         with _collecting_errors(problems, "network"):
             await _remove_network(network, config)
+    return problems
+
+
+async def drop_failing_extras(runtime: RuntimeDriver) -> list[str]:
+    """Take the extra runtimes that cannot be listed out of the router, so that the others' pods are still removed.
+
+    Return a message for each.
+    """
+    router = as_router(runtime)
+    if router is None:
+        return []
+    problems = []
+    for name, extra in list(router.extras.items()):
+        try:
+            async with asyncio.timeout(EXTRA_RUNTIME_SECONDS):
+                await extra.start()
+                await extra.list_pod_sandboxes()
+                await extra.list_containers()
+        except Exception as error:  # noqa: BLE001 - isolation: a driver may raise anything
+            problems.append(f"the containers of the extra runtime {name} were not removed: {describe_error(error)}")
+            router.remove(name)
+        beat()
     return problems
 
 

@@ -1,13 +1,12 @@
 """Calls to volume and network drivers, which may be third-party. Each has a timeout."""
 
 import asyncio
-import traceback
 from collections.abc import Awaitable
 from typing import TypeVar
 
 from windlass import NetworkDriverError, VolumeDriverError
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.volume_secrets import class_secret
+from windlass.plugin.isolation.volume_errors import UnknownOutcomeError, quotes_secret, redact
 
 T = TypeVar("T")
 MOUNT_SECONDS = 120.0
@@ -15,22 +14,7 @@ PROVISION_SECONDS = 600.0
 """The timeout of calls that may copy a volume."""
 NETWORK_SECONDS = 240.0
 """The kubelet's limit for a sandbox. A chain of CNI plugins may take a minute each."""
-MIN_SECRET_LENGTH = 4
-"""Shorter values of a Secret, such as a port, would match all over a message."""
 log = get_logger(__name__)
-
-
-class UnknownOutcomeError(VolumeDriverError):
-    """A driver timed out or raised an unexpected exception, so the call may have taken effect."""
-
-
-def redact(text: str) -> str:
-    """Remove the values of the current StorageClass's Secret from a driver's message."""
-    values = {value.strip() for value in class_secret().values() if len(value.strip()) >= MIN_SECRET_LENGTH}
-    quoted = {repr(value)[1:-1] for value in values}
-    for value in sorted(values | quoted, key=len, reverse=True):
-        text = text.replace(value, "[redacted]")
-    return text
 
 
 async def without_secret(work: Awaitable[T]) -> T:
@@ -38,10 +22,9 @@ async def without_secret(work: Awaitable[T]) -> T:
     try:
         return await work
     except Exception as error:
-        shown = "".join([repr(error), *traceback.format_exception(error)]) if class_secret() else ""
-        if redact(shown) == shown:
+        if not quotes_secret(error):
             raise
-        if isinstance(error, VolumeDriverError):
+        if isinstance(error, VolumeDriverError) and not isinstance(error, UnknownOutcomeError):
             raise VolumeDriverError(redact(str(error)), reason=error.reason) from None
         raise UnknownOutcomeError(redact(f"the driver failed: {error!r}")) from None
 

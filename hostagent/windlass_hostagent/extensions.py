@@ -1,15 +1,22 @@
-"""Builds DNS drivers, device drivers and container listeners, whose failures the agent attributes to their plugins."""
+"""Builds DNS drivers, device drivers, container listeners, image providers and node workers.
+
+They have no guarding proxy, because each caller decides what a failure costs. It calls them inside `calls.guard`.
+"""
 
 import traceback
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
+from windlass.aio.escapes import describe, original
+from windlass.boundary.calls import Errors, PluginCallError
 from windlass.plugin.isolation.guarding import PluginCalls
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.loading.selection import full_name
 
 T = TypeVar("T")
+ANY_ERROR = Errors(expected=(PluginCallError,))
+"""For a call that has no way to decline, so that every exception is a failure."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +31,22 @@ class Extension(Generic[T]):
     def title(self) -> str:
         """The driver and its plugin, for messages."""
         return f"{self.name} of plugin {self.calls.name}"
+
+    def guarded(self, protocol: type, errors: Errors = ANY_ERROR) -> Any:
+        """Return the driver with each method inside the boundary, for a caller that knows only this Protocol."""
+        if self.calls.is_built_in:
+            return self.driver
+        from windlass.plugin.isolation.guarded_driver import guard_driver  # noqa: PLC0415 - only for third parties
+
+        return guard_driver(self.driver, self.calls, errors, [protocol], f"{self.name} ")
+
+
+def raised_by_plugin(error: PluginCallError) -> str:
+    """Describe the exception that a guard has replaced, or return '' if it has found another problem."""
+    if error.__cause__ is None:
+        return ""
+    cause = original(error.__cause__)
+    return repr(cause) if isinstance(cause, Exception) else describe(cause)
 
 
 def build_extension(
@@ -45,6 +68,12 @@ def build_extensions(plugins: PluginManager, hook: DriverHook, node_name: str, d
         try:
             built.append(build_extension(plugins, hook, name, node_name, data_dir))
         except Exception as error:  # noqa: BLE001 - a plugin may raise anything
-            reason = f"{full_name(hook.__name__, name)} cannot be built: {type(error).__name__}: {error}"
-            plugins.records[owned.owner].fail(reason, trace=traceback.format_exc())
+            note_unbuilt(plugins, owned.owner, full_name(hook.__name__, name), error)
     return [extension for extension in built if extension is not None]
+
+
+def note_unbuilt(plugins: PluginManager, plugin: str, name: str, error: Exception) -> str:
+    """Mark a plugin as `failed` while its exception is being handled, and return the reason."""
+    reason = f"{name} cannot be built: {type(error).__name__}: {error}"
+    plugins.records[plugin].fail(reason, trace=traceback.format_exc())
+    return reason

@@ -24,6 +24,7 @@ from windlass_hostagent.cleanup import (
     call_watchers,
     clean_up,
     describe_error,
+    drop_failing_extras,
     interrupt_hung_volumes,
     record_exits,
     release_volumes,
@@ -119,6 +120,9 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
     )
 
     async def run() -> tuple[Sequence[str], list[str]]:
+        failing = await drop_failing_extras(runtime) if runtime is not None else []
+        if not last.in_use:
+            failing = []  # nothing has run
         used = runtime if runtime is not None and (last.in_use or await starts(runtime)) else None
         warnings: list[str] = []
         if used is not None:
@@ -132,10 +136,10 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
             used, network, node, config.data_dir, [driver for driver in (proxy, policies) if driver is not None]
         )
         has_containers = bool(left and describe_leftovers(config.data_dir))
-        may_still_write = has_containers or (used is None and last.in_use)
+        may_still_write = has_containers or failing or (used is None and last.in_use)
         if not may_still_write:
             left = [*left, *await release_volumes(config.data_dir, volumes)]
-        return warnings, [*last.problems, *left]
+        return warnings, [*last.problems, *failing, *left]
 
     warnings, problems = asyncio.run(run())
     if problems:

@@ -3,9 +3,10 @@
 import asyncio
 import os
 import socket
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
@@ -29,7 +30,7 @@ from windlass.plugin.interfaces.proxy import ProxyDriver
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.isolation.watchdog import watched_loop
-from windlass.plugin.loading.in_use import read_extra_runtimes, read_in_use, write_in_use
+from windlass.plugin.loading.in_use import read_extra_runtimes, write_in_use
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving.api_servers import MEMORY
@@ -52,6 +53,7 @@ from windlass_hostagent.pods.config.security import RUNTIME_DEFAULT, UNCONFINED,
 from windlass_hostagent.pods.options import PodOptions, default_parallel_starts
 from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
+from windlass_hostagent.unbuilt import UnbuiltDriver, build_or_placeholder, build_or_skip
 
 DEFAULT_MANIFESTS = "manifests"
 HAD_EXTRA_RUNTIMES = "had-extra-runtimes"
@@ -182,29 +184,34 @@ class ExtraRuntimeError(PluginError):
     """An extra runtime that may have pods cannot be built."""
 
 
-def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -> RuntimeDriver:
-    """Build the node's runtime, together with its extra ones. Raises ConfigError and PluginError."""
-    extras = {name: _build_extra_runtime(name, config, node_name, manager) for name in _extra_runtimes(config, manager)}
-    default = _build_one_runtime(config, node_name, manager)  # the last runtime that is recorded as in use
-    if not extras:
-        return default
-    from windlass_hostagent.pods.runtime_router import RuntimeRouter  # noqa: PLC0415 - most nodes have one runtime
+def build_runtime(
+    config: AgentConfig, node_name: str, manager: PluginManager, *, may_be_incomplete: bool = False
+) -> RuntimeDriver:
+    """Build the node's runtime, together with its extra ones. Raises ConfigError and PluginError.
 
-    unlisted = sorted(extras.keys() - _listed_runtimes(manager))
-    return cast("RuntimeDriver", RuntimeRouter(default, extras, unlisted))
+    An extra runtime that may have pods must be built, unless the caller retries that, as the agent does.
+    """
+    names = _extra_runtimes(config, manager)
+    if not names:
+        return _build_one_runtime(config, node_name, manager)
+    from windlass_hostagent.pods.extra_runtimes.building import ExtraRuntimes  # noqa: PLC0415 - most nodes have none
 
+    def build(name: str) -> RuntimeDriver:
+        own = replace(config, runtime=name, runtime_endpoint="") if name in names else config
+        return _build_one_runtime(own, node_name, manager)
 
-def _build_extra_runtime(name: str, config: AgentConfig, node_name: str, manager: PluginManager) -> RuntimeDriver:
-    try:
-        return _build_one_runtime(replace(config, runtime=name, runtime_endpoint=""), node_name, manager)
-    except (ConfigError, PluginError) as error:
-        plugin = read_in_use(config.data_dir).get(f"runtimes/{name}")
-        if plugin is None:
-            raise
-        raise ExtraRuntimeError(
-            f"the extra runtime {name} cannot be loaded ({error}). It may still have pods, so the node needs it until "
-            f"`windlass down` succeeds, even if extra_runtimes omits it. Reinstall or repair the plugin {plugin}"
-        ) from error
+    extras = ExtraRuntimes(manager, config.data_dir, build)
+    router = extras.router(choose_runtime(config.runtime), names, sorted(set(names) - _listed_runtimes(manager)))
+    for name, unbuilt in router.unbuilt.items():
+        if unbuilt.may_have_pods and not may_be_incomplete:
+            error = extras.error_of(name)
+            plugin = manager.built[f"runtimes/{name}"]
+            raise ExtraRuntimeError(
+                f"the extra runtime {name} cannot be loaded ({error}). It may still have pods, so the node needs it "
+                f"until `windlass down` succeeds, even if extra_runtimes omits it. "
+                f"Reinstall or repair the plugin {plugin}"
+            ) from error
+    return cast("RuntimeDriver", router)
 
 
 def _listed_runtimes(manager: PluginManager) -> set[str]:
@@ -294,7 +301,14 @@ def build_dns(config: AgentConfig, node_name: str, manager: PluginManager) -> Ex
     names = list(manager.drivers(hook)) if config.dns and not config.cluster_dns else []
     if names[1:]:
         log.warning("dns_drivers_unused", drivers=names[1:], fix=f"add dns_drivers/{names[0]} to [plugins] disabled")
-    return build_extension(manager, hook, names[0], node_name, config.data_dir) if names else None
+    if not names:
+        return None
+    build = partial(build_extension, manager, hook, names[0], node_name, config.data_dir)
+    built = build_or_placeholder(manager, hook, names[0], build)
+    if not isinstance(built, UnbuiltDriver):
+        return built
+    owner = manager.drivers(hook)[names[0]].owner
+    return Extension(f"dns_drivers/{names[0]}", built, manager.calls_of(owner))
 
 
 def build_device_drivers(config: AgentConfig, node_name: str, plugins: PluginManager) -> list[Extension[Any]]:
@@ -309,8 +323,23 @@ def build_volume_drivers(config: AgentConfig, node_name: str, manager: PluginMan
     """Build every installed volume driver; none on a simulated node. Raises ConfigError and PluginError."""
     if choose_runtime(config.runtime) == "hollow":
         return {}
-    drivers = {name: build_volume_driver(config, node_name, manager, name) for name in manager.drivers(VOLUMES)}
-    return {name: driver for name, driver in drivers.items() if driver is not None}
+    drivers = {}
+    for name in manager.drivers(VOLUMES):
+        driver = build_or_skip(
+            manager, VOLUMES, name, partial(_build_usable_volume_driver, config, node_name, manager, name)
+        )
+        if driver is not None:
+            drivers[name] = driver
+    return drivers
+
+
+def _build_usable_volume_driver(
+    config: AgentConfig, node_name: str, manager: PluginManager, name: str
+) -> NodeVolumeDriver | None:
+    driver = build_volume_driver(config, node_name, manager, name)
+    if driver is not None and not all(isinstance(source, str) for source in driver.sources):
+        raise PluginError("its attribute `sources` must list the names of volume sources")
+    return driver
 
 
 def build_volume_driver(
@@ -406,8 +435,12 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
     requested_runtime = config.runtime
     config = with_replacements(config, plugins)
     runtime_name = choose_runtime(requested_runtime)
-    runtime = build_runtime(config, node_name, plugins)
-    network = build_network(config, node_name, plugins)
+    runtime = build_runtime(config, node_name, plugins, may_be_incomplete=True)
+
+    def only_driver(hook: DriverHook, name: str, build: Callable[[AgentConfig, str, PluginManager], Any]) -> Any:
+        return build_or_placeholder(plugins, hook, name, partial(build, config, node_name, plugins))
+
+    network = only_driver(hookspecs.register_network_drivers, config.network, build_network)
     options = pod_options(config, log_root(plugins) if runtime_name != "hollow" else "")
     settings = NodeSettings(
         node_name=node_name,
@@ -424,8 +457,8 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         probe_nodes=plugins.section(PLUGIN).get("probe_nodes", True),
         maintenance=maintenance_settings(config),
         pod_options=with_handler_rules(options, config, plugins),
-        proxy=build_proxy(config, node_name, plugins),
-        policies=build_policies(config, node_name, plugins),
+        proxy=only_driver(hookspecs.register_service_proxies, config.proxy, build_proxy),
+        policies=only_driver(hookspecs.register_policy_drivers, config.network_policies, build_policies),
         degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),
         dns=build_dns(config, node_name, plugins) if network is not None else None,
         devices=build_device_drivers(config, node_name, plugins),

@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from windlass import RuntimeDriverError
@@ -60,7 +61,7 @@ class Inventory:
     async def query(self, extension: Extension[DeviceDriver]) -> None:
         """Query one driver."""
         try:
-            report = await call(extension, "list_devices", self._read(extension))
+            report = await call(extension, "list_devices", partial(self._read, extension))
         except CallError as error:
             last = self._reports[extension.name]
             if last.failure != str(error):
@@ -89,7 +90,7 @@ class Inventory:
             if len(found[resource]) != len(devices):
                 raise RuntimeDriverError(f"each device of {resource} must be a DeviceInfo with an id of its own")
             await self._withhold_unusable(found[resource])
-        return _Report(found, labels, is_fallback)
+        return _Report(found, labels, bool(is_fallback))
 
     async def _withhold_unusable(self, devices: dict[str, DeviceInfo]) -> None:
         problems: dict[int, str] = {}  # the replicas of a device share one preview

@@ -9,6 +9,7 @@ A driver may take part in the choice, so an assignment is not one step. The lock
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -123,8 +124,8 @@ class DeviceManager:
             owner, held = await self._hold(resource, pod, name)
         ids = device_ids(held.units, container_slots(pod["spec"], resource)[name])
         if not isinstance(owner.driver, DevicePreStarting):
-            return await _call(owner, "allocate", _allocation(owner.driver, resource, ids))
-        await _call(owner, "pre_start", owner.driver.pre_start(resource, ids), PRE_START_SECONDS)
+            return await _call(owner, "allocate", partial(_allocation, owner.driver, resource, ids))
+        await _call(owner, "pre_start", partial(owner.driver.pre_start, resource, ids), PRE_START_SECONDS)
         return held.allocations[name]
 
     async def _hold(self, resource: str, pod: Obj, name: str) -> tuple[Extension[DeviceDriver], Assignment]:
@@ -181,7 +182,7 @@ class DeviceManager:
             if is_unchanged and container in before.allocations:
                 allocations[container] = before.allocations[container]
             elif ids and healthy.issuperset(ids) and isinstance(owner.driver, DevicePreStarting):
-                work = _allocation(owner.driver, resource, ids)
+                work = partial(_allocation, owner.driver, resource, ids)
                 allocations[container] = await _call(owner, "allocate", work, PRE_START_SECONDS)
         return Assignment(units, owner.name if devices.keys() >= set(units) else before.driver, allocations, share)
 
@@ -269,7 +270,7 @@ async def _fill(
     if empty and isinstance(owner.driver, DevicePreferring):
         required = device_ids(units, slot)
         available = list(dict.fromkeys([*required, *free]))
-        work = _preference(owner.driver, resource, available, required, len(slot))
+        work = partial(_preference, owner.driver, resource, available, required, len(slot))
         preferred = await _call(owner, "preferred_devices", work)
     picked = pick(free, len(empty), preferred)
     for index, device_id in zip(empty, picked, strict=True):
@@ -291,7 +292,9 @@ async def _allocation(driver: DeviceDriver, resource: str, ids: Sequence[str]) -
     return found
 
 
-async def _call(owner: Extension[DeviceDriver], method: str, work: Awaitable[T], seconds: float | None = None) -> T:
+async def _call(
+    owner: Extension[DeviceDriver], method: str, work: Callable[[], Awaitable[T]], seconds: float | None = None
+) -> T:
     try:
         return await call(owner, method, work, seconds)
     except CallError as error:

@@ -62,7 +62,7 @@ class DiskReclaimer:
         logged, and does not stop the others.
         """
         for worker in self._workers:
-            if await contained(worker, worker.driver.free_disk):
+            if await contained(worker, "free_disk"):
                 return True
         containers = await self._runtime.list_containers()
         chosen = choose_containers(containers, pods)

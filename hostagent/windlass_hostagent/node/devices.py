@@ -2,16 +2,20 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
 
 from windlass import ApiError, Obj
 from windlass.aio import wait_event
+from windlass.aio.escapes import in_own_task
 from windlass.apimachinery.meta import annotations_of
 from windlass.apis.resources import NODES
+from windlass.boundary.calls import PluginCallError
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.devices import DeviceAccess, DeviceDriver, DeviceWatching
 from windlass_hostagent.devices.labels import DeviceLabels
-from windlass_hostagent.extensions import Extension
+from windlass_hostagent.extensions import ANY_ERROR, Extension
 from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
 from windlass_kinds.core.v1.nodes.devices import DEVICES_ANNOTATION
@@ -119,9 +123,12 @@ class NodeDevices:
 async def _watch(extension: Extension[DeviceDriver], changed: asyncio.Event) -> None:
     if not isinstance(extension.driver, DeviceWatching):
         return
-    try:
-        async for _ in extension.driver.watch_devices():
-            changed.set()
-    except Exception as error:  # noqa: BLE001 - a plugin may raise anything, and polling takes over
-        extension.calls.failure("watch_devices", f"{extension.title}: watch_devices failed: {error!r}", error)
+    # After a failure, polling takes over.
+    with suppress(PluginCallError), extension.calls.guard("watch_devices", ANY_ERROR):
+        await in_own_task(partial(_forward, extension.driver, changed))
     changed.set()
+
+
+async def _forward(driver: DeviceWatching, changed: asyncio.Event) -> None:
+    async for _ in driver.watch_devices():
+        changed.set()

@@ -40,7 +40,7 @@ def address_problems(address: str) -> list[str]:
     return []
 
 
-def dns_addresses(driver: NetworkDriver | None) -> Sequence[str]:
+def dns_addresses(driver: NetworkDriver) -> Sequence[str]:
     """Return where cluster DNS is served."""
     if isinstance(driver, DnsAddressing):
         return driver.dns_addresses()
@@ -65,15 +65,24 @@ class NodeNetwork:
         self._clock = clock
         self._on_ready = on_ready
         self.problem = ""
+        self.node_addresses: Sequence[str] = ()
+        self.dns_addresses: Sequence[str] = ()
         self.ready = asyncio.Event()
 
     async def set_up(self) -> None:
         """Set the driver up, and retry until that succeeds. It may still lack a plugin that a pod has to install."""
-        while problem := await _problem_of(self._driver.setup(self._config)):
+        while problem := await _problem_of(self._set_up_once()):
             self._note(problem)
             await self._clock.sleep(RETRY_SECONDS)
         problem = await _problem_of(self._driver.status())
         self._note(problem and f"{PLUGIN_NOT_READY}: {problem}")
+
+    async def _set_up_once(self) -> None:
+        """Also read the driver's addresses, so that a failure there is retried and shown like any other."""
+        await self._driver.setup(self._config)
+        if isinstance(self._driver, NodeAddressing):
+            self.node_addresses = self._driver.node_addresses()
+        self.dns_addresses = dns_addresses(self._driver)
 
     def _note(self, problem: str) -> None:
         previous = self.problem

@@ -22,6 +22,8 @@ CHECK_SECONDS = 10.0
 """This, `REPORT_SECONDS` and `MAX_IMAGES` are the kubelet's defaults."""
 REPORT_SECONDS = 300.0
 MAX_IMAGES = 50
+IMAGES_SECONDS = 15.0
+"""A runtime that does not list its images must not hold back the conditions."""
 START_REPORT_SECONDS = 5.0
 """Problems that delay the start for longer are reported."""
 RECHECK_SECONDS = 20.0
@@ -184,7 +186,8 @@ class NodeStatusReporter:
 
     async def _images(self) -> list[Obj]:
         try:
-            return shown_images(await self._context.runtime.list_images())
-        except RuntimeDriverError as error:
-            log.warning("images_not_listed", error=str(error))
+            async with asyncio.timeout(IMAGES_SECONDS):
+                return shown_images(await self._context.runtime.list_images())
+        except (RuntimeDriverError, TimeoutError) as error:
+            log.warning("images_not_listed", error=str(error) or "no response")
             return list(self._reported.get("images") or ())

@@ -7,11 +7,13 @@ from dataclasses import replace
 from queue import SimpleQueue
 
 from windlass import Clock, Obj
+from windlass.aio.escapes import original
 from windlass.apimachinery.meta import deep_copy_json
+from windlass.boundary.calls import PluginCallError
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.lifecycle import ContainerEvent, ContainerEventType, ContainerListener
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
-from windlass_hostagent.extensions import Extension
+from windlass_hostagent.extensions import ANY_ERROR, Extension
 from windlass_hostagent.pod_fields import pod_ips
 
 METHOD = "on_container_event"
@@ -59,14 +61,15 @@ class _Delivery:
     def close(self) -> None:
         self._queue.put(None)
 
-    def _report(self, why: str, cause: BaseException | None = None) -> None:
-        self._extension.calls.failure(METHOD, f"{self._extension.name} {why}", cause)
+    def _report(self, why: str) -> None:
+        self._extension.calls.record(METHOD, f"{self._extension.name} {why}")
 
     def _call(self, event: ContainerEvent) -> None:
-        result = getattr(self._extension.driver, METHOD)(event)
-        if inspect.iscoroutine(result):
-            result.close()
-            raise TypeError(f"{METHOD} must not be `async def`")
+        with self._extension.calls.guard(METHOD, ANY_ERROR):
+            result = getattr(self._extension.driver, METHOD)(event)
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError(f"{METHOD} must not be `async def`")
 
     def _work(self) -> None:
         while (event := self._queue.get()) is not None:
@@ -74,9 +77,9 @@ class _Delivery:
             try:
                 self._call(replace(event, pod=deep_copy_json(event.pod)))
                 self._error = ""
-            except BaseException as error:  # noqa: BLE001 - a plugin may raise anything, even SystemExit
-                self._error = f"raised {type(error).__name__} for the last event"
-                self._report(f"raised {error!r}", error)
+            except (PluginCallError, KeyboardInterrupt) as error:  # no signal reaches this thread
+                cause = original(error.__cause__ or error)
+                self._error = f"raised {type(cause).__name__} for the last event"
             self._busy_since = None
             self._overflowing = self._overflowing and not self._queue.empty()
 

@@ -24,6 +24,7 @@ from windlass_hostagent.pods.admission import (
     unsupported,
 )
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.extra_runtimes.adoption import LateAdoption
 from windlass_hostagent.pods.features import declared_features
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.probes.table import ProbeTable
@@ -31,6 +32,7 @@ from windlass_hostagent.pods.sandboxless.holder import HolderWorker
 from windlass_hostagent.pods.sandboxless.inspector import Inspector, is_inspection
 from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_hostagent.pods.steps.own_runtime import as_monitored, default_runtime
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.pods.trial import TrialWorker
@@ -62,6 +64,8 @@ class PodManager:
         self._by_sandbox: dict[str, str] = {}
         self._sandbox_ids: dict[str, set[str]] = defaultdict(set)
         self._sandboxes: dict[str, list[SandboxStatus]] = defaultdict(list)
+        router = as_monitored(context.runtime)
+        self._late = LateAdoption(context, router) if router else None
         self.probes = ProbeTable(context, self.poke)
         self.held = context.held
         self._group: asyncio.TaskGroup | None = None
@@ -228,6 +232,10 @@ class PodManager:
     async def _work(self, uid: str, worker: PodWorker, earlier: asyncio.Task[None] | None) -> None:
         if earlier is not None:
             await asyncio.wait([earlier])
+        if self._late is not None:
+            for sandbox in await self._late.wait(worker.pod):
+                self._note_sandbox(sandbox.id, uid)
+                worker.add_sandbox(sandbox)
         await worker.run()
         if self._context.policies is not None:
             self._context.policies.release(worker.pod)
@@ -285,6 +293,9 @@ class PodManager:
             self._group = group
             early = self._early
             self._early = {}
+            if self._late is not None:
+                self._late.hold(pod for uid, pod in (known | early).items() if uid not in self._sandboxes)
+                group.create_task(self._late.run(self._note_late_sandbox))
             for uid, pod in known.items():
                 if uid not in early and not is_static(pod):  # deleted meanwhile; the relist removes a static one
                     self._adopt(pod)
@@ -298,6 +309,17 @@ class PodManager:
             group.create_task(self._announcer.run_queued())
             group.create_task(self._relist())
             group.create_task(self._collect())
+
+    def _note_late_sandbox(self, sandbox: SandboxStatus) -> None:
+        """Have a deleted pod's sandbox removed. A running worker has created its own."""
+        uid = sandbox.labels.get(LABEL_UID, "")
+        if uid not in self._workers:
+            self._sandboxes[uid].append(sandbox)
+
+    @property
+    def _may_lack_sandboxes(self) -> bool:
+        """Whether an unlisted runtime may have containers that still use a deleted pod's address and files."""
+        return self._late is not None and bool(self._late.unlisted)
 
     def _adoption_order(self, pod: Obj) -> tuple[bool, int]:
         """Put the pods that were admitted before first, so that a new pod cannot take their resources."""
@@ -315,7 +337,8 @@ class PodManager:
         while True:
             try:
                 await self._context.features.refresh(self._context.runtime)
-                for sandbox in await self._context.runtime.list_pod_sandboxes():
+                listing = self._late.list_at_start if self._late else self._context.runtime.list_pod_sandboxes
+                for sandbox in await listing():
                     self._sandboxes[sandbox.labels.get(LABEL_UID, "")].append(sandbox)
             except RuntimeDriverError as error:
                 log.warning("runtime_list_failed", error=str(error))
@@ -330,10 +353,11 @@ class PodManager:
         This gets them cleaned up.
         """
         known = {sandbox.id for found in self._sandboxes.values() for sandbox in found}
+        runtime = self._context.runtime
+        if self._may_lack_sandboxes:
+            runtime = default_runtime(runtime)  # all containers of the unlisted one would look like strays
         try:
-            strays = {
-                c.sandbox_id: c for c in await self._context.runtime.list_containers() if c.sandbox_id not in known
-            }
+            strays = {c.sandbox_id: c for c in await runtime.list_containers() if c.sandbox_id not in known}
         except RuntimeDriverError as error:
             log.warning("runtime_list_failed", error=str(error))
             return
@@ -379,7 +403,7 @@ class PodManager:
 
     async def _collect_addresses(self) -> None:
         """Free every address without a sandbox."""
-        if self._context.network is None:
+        if self._context.network is None or self._may_lack_sandboxes:
             return
         try:
             await self._context.network.gc([sandbox.id for found in self._sandboxes.values() for sandbox in found])
@@ -388,6 +412,8 @@ class PodManager:
 
     async def _collect_files(self, early: Mapping[str, Obj]) -> None:
         """Release the devices, volumes and log files of deleted pods, unless their containers could not be removed."""
+        if self._may_lack_sandboxes:
+            return
 
         def is_kept(uid: str) -> bool:
             return uid in early or uid in self._workers or uid in self._trials or bool(self._sandboxes.get(uid))

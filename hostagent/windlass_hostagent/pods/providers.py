@@ -4,13 +4,19 @@ They decide which pod gets an image, so the node's cache must not be a way aroun
 """
 
 from collections.abc import Sequence
+from functools import partial
 
 from windlass import RuntimeDriverError
+from windlass.boundary.calls import Errors, PluginCallError
 from windlass.plugin.interfaces.pulls import ImageProvider, ImageRequest
 from windlass.plugin.interfaces.runtime import Image
-from windlass_hostagent.extensions import Extension
+from windlass_hostagent.extensions import ANY_ERROR, Extension
 
 MAX_REMEMBERED = 1000
+ERRORS = Errors(
+    expected=(RuntimeDriverError,), raised=partial(RuntimeDriverError, reason="ErrImagePull"), shows_text=False
+)
+"""The message becomes an Event in the pod's namespace."""
 
 
 class ImageProviders:
@@ -19,12 +25,11 @@ class ImageProviders:
     def __init__(self, providers: Sequence[Extension[ImageProvider]] = ()) -> None:
         self._providers: dict[str, Extension[ImageProvider]] = {}
         for provider in providers:
-            registry = getattr(provider.driver, "registry", "")
+            registry = _registry_of(provider)
             if not registry:
-                provider.calls.failure("registry", f"{provider.name} is not used: set its attribute `registry`")
                 continue
             if earlier := self._providers.get(registry):
-                earlier.calls.failure("registry", f"{earlier.name} is not used: {provider.title} also has {registry}")
+                earlier.calls.record("registry", f"{earlier.name} is not used: {provider.title} also has {registry}")
             self._providers[registry] = provider
         self._names: dict[tuple[str, str], str] = {}
 
@@ -40,13 +45,11 @@ class ImageProviders:
     async def provide(self, pod_uid: str, request: ImageRequest) -> str:
         """Return the runtime's name for an image that `handles` accepts. Raises RuntimeDriverError."""
         provider = self._providers[request.image.partition("/")[0]]
-        try:
-            name = await provider.driver.provide(request)
-        except RuntimeDriverError:
-            raise
-        except Exception as error:
-            failure = provider.calls.failure("provide", f"provide raised {type(error).__name__}", error)
-            raise RuntimeDriverError(str(failure), reason="ErrImagePull") from error
+        with provider.calls.guard("provide", ERRORS) as call:
+            call.report_if_slow()
+            name: object = await provider.driver.provide(request)
+            if not isinstance(name, str):
+                raise call.fail(f"returned {type(name).__name__}, not the name of an image")
         self._names[pod_uid, request.image] = name
         if len(self._names) > MAX_REMEMBERED:
             del self._names[next(iter(self._names))]
@@ -65,3 +68,16 @@ class ImageProviders:
             registry = provided[0].partition("/")[0]
             message = f'access denied: "{name}" is an image of {registry}, which a pod must name in full'
             raise RuntimeDriverError(message, reason="ErrImagePull")
+
+
+def _registry_of(provider: Extension[ImageProvider]) -> str:
+    """Return a provider's registry, or '' after recording why it has none."""
+    try:
+        with provider.calls.guard("registry", ANY_ERROR):
+            registry = getattr(provider.driver, "registry", "")
+    except PluginCallError:
+        return ""
+    if registry and isinstance(registry, str):
+        return registry
+    provider.calls.record("registry", f"{provider.name} is not used: set its attribute `registry`")
+    return ""

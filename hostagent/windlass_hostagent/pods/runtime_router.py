@@ -3,21 +3,25 @@
 A sandbox is created by the extra runtime that its handler names, or else by the default one. Every later call goes to
 the runtime that knows the ID, so the router keeps no state, and a changed RuntimeClass does not affect running pods.
 Each runtime has its own images: `pods/steps/own_runtime.py` directs a container's pulls.
+
+Here any runtime's failure fails the call, as a cleanup needs. A running agent uses `extra_runtimes.router` instead.
 """
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.aio import every
+from windlass.boundary.calls import Boundary
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.runtime import (
     ContainerStats,
     ContainerStatus,
     EarlyAttaching,
+    HostChecking,
     Image,
     RuntimeDriver,
     RuntimeEvent,
@@ -67,24 +71,62 @@ TO_DEFAULT = (
 )
 
 
+@dataclass(frozen=True, slots=True)
+class UnbuiltRuntime:
+    """An extra runtime that could not be built. `build` tries again, and raises RuntimeDriverError."""
+
+    build: Callable[[], RuntimeDriver]
+    may_have_pods: bool
+
+
 class RuntimeRouter:
-    """A `RuntimeDriver` over several. It has a method of the tables above only if a runtime has it."""
+    """A `RuntimeDriver` over several. It has a method of the tables above only if a runtime has it.
+
+    `unlisted` are the extra runtimes that the configuration no longer lists. `boundaries` has those of their plugins.
+    """
 
     def __init__(
-        self, default: RuntimeDriver, extras: Mapping[str, RuntimeDriver], unlisted: Sequence[str] = ()
+        self,
+        default: RuntimeDriver,
+        extras: Mapping[str, RuntimeDriver],
+        unlisted: Sequence[str] = (),
+        unbuilt: Mapping[str, UnbuiltRuntime] | None = None,
+        boundaries: Mapping[str, Boundary] | None = None,
     ) -> None:
-        self._unlisted = unlisted
-        self.extras = extras
         self.default = default
-        self._all = [default, *extras.values()]
+        self.extras = dict(extras)
+        self.unlisted = unlisted
+        self.unbuilt = unbuilt or {}
+        self.boundaries = boundaries or {}
+        self._add_methods()
+
+    @property
+    def names(self) -> list[str]:
+        """The names of all extra runtimes."""
+        return sorted({*self.extras, *self.unbuilt})
+
+    @property
+    def _all(self) -> list[RuntimeDriver]:
+        return [self.default, *self.extras.values()]
+
+    def add(self, name: str, runtime: RuntimeDriver) -> None:
+        """Add an extra runtime that has been built late."""
+        self.extras[name] = runtime
+        self._add_methods()
+
+    def remove(self, name: str) -> None:
+        """Leave an extra runtime out of all later calls."""
+        del self.extras[name]
+
+    def _add_methods(self) -> None:
         # Attributes instead of `__getattr__`, which `isinstance` ignores for a Protocol since Python 3.12.
         self._route(BY_SANDBOX, self._call_by_sandbox)
         self._route(BY_CONTAINER, self._call_by_container)
         self._route(STREAMS_BY_CONTAINER, self._stream_by_container)
         self._route(TO_ALL, self._call_all)
         for name in TO_DEFAULT:
-            if hasattr(default, name):
-                setattr(self, name, getattr(default, name))
+            if hasattr(self.default, name):
+                setattr(self, name, getattr(self.default, name))
 
     def _route(self, names: Sequence[str], call: Callable[..., object]) -> None:
         for name in names:
@@ -136,23 +178,17 @@ class RuntimeRouter:
         return [item for method in self._methods(name) for item in await method(*args)]
 
     async def status(self) -> RuntimeStatus:
-        """Return the default runtime's status. It is ready only if all are."""
-        status = await self.default.status()
-        for name, runtime in self.extras.items():
-            extra = await runtime.status()
-            if not extra.ready:
-                return replace(status, ready=False, message=f"{name}: {extra.message}")
-        return status
+        """Return the default runtime's status, which alone decides whether the node is Ready."""
+        return await self.default.status()
 
     async def check_host(self) -> str:
-        """Return the problems of all runtimes."""
-        problems = [await check() for check in self._methods("check_host")]
-        return "; ".join(filter(None, problems))
+        """Return the default runtime's problem."""
+        return await self.default.check_host() if isinstance(self.default, HostChecking) else ""
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the degraded states of all runtimes, and one for each that the configuration no longer lists."""
         found = await self._joined("degradations")
-        for name in self._unlisted:
+        for name in self.unlisted:
             message = (
                 f"The runtime {name} is no longer in extra_runtimes, but runs existing and new pods until "
                 "`windlass down`. Keep it installed until then."
@@ -162,12 +198,9 @@ class RuntimeRouter:
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the default runtime's handlers, and each extra runtime as another one."""
-        handlers = await _features(self.default)
+        handlers = await features_of(self.default)
         for name, runtime in self.extras.items():
-            features = (await _features(runtime))[""]
-            if features.enforces is not None:
-                features = replace(features, enforces=frozenset({*features.enforces, Restriction.RUNTIME_HANDLER}))
-            handlers[name] = features
+            handlers[name] = as_handler((await features_of(runtime))[""])
         return handlers
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
@@ -181,7 +214,7 @@ class RuntimeRouter:
         self, config: SandboxConfig, attach: Callable[[str, str], Awaitable[Sequence[str]]]
     ) -> str:
         """Attach the network early for the default runtime's own handlers. The agent attaches any other afterwards."""
-        if config.runtime_handler not in self.extras and isinstance(self.default, EarlyAttaching):
+        if config.runtime_handler not in self.names and isinstance(self.default, EarlyAttaching):
             return await self.default.run_attached_pod_sandbox(config, attach)
         return await self.run_pod_sandbox(config)
 
@@ -213,13 +246,16 @@ class RuntimeRouter:
     async def import_images(self, archive: str) -> Sequence[str]:
         """Import an archive into every runtime."""
         names = await self.default.import_images(archive)
-        for name, runtime in self.extras.items():
-            try:
-                await runtime.import_images(archive)
-            except RuntimeDriverError as error:
-                message = f"the default runtime has imported the images, but the runtime {name} has not: {error}"
-                raise RuntimeDriverError(message, reason=error.reason) from error
+        for name in self.extras:
+            await self._import_into(name, archive)
         return names
+
+    async def _import_into(self, name: str, archive: str) -> None:
+        try:
+            await self.extras[name].import_images(archive)
+        except RuntimeDriverError as error:
+            message = f"the default runtime has imported the images, but the runtime {name} has not: {error}"
+            raise RuntimeDriverError(message, reason=error.reason) from error
 
     async def list_images(self) -> Sequence[Image]:
         """List the images of all runtimes. Each copy takes disk space, so each is listed."""
@@ -228,13 +264,19 @@ class RuntimeRouter:
     async def remove_image(self, image: str) -> None:
         """Remove the copies of an image that are not pinned: Docker's may belong to the user."""
         for runtime in self._all:
-            copies = [found for found in await runtime.list_images() if image in (found.id, *found.repo_tags)]
-            if copies and not any(found.pinned for found in copies):
-                await runtime.remove_image(image)
+            await self._remove_copy(runtime, image)
+
+    async def _remove_copy(self, runtime: RuntimeDriver, image: str) -> None:
+        copies = [found for found in await runtime.list_images() if image in (found.id, *found.repo_tags)]
+        if copies and not any(found.pinned for found in copies):
+            await runtime.remove_image(image)
+
+    def _event_streams(self) -> list[AsyncIterator[RuntimeEvent]]:
+        return [runtime.events() for runtime in self._all]
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
         """Yield the events of all runtimes, until one stream ends or fails."""
-        streams = [runtime.events() for runtime in self._all]
+        streams = self._event_streams()
         # Not a TaskGroup, which must not be open across a `yield`.
         reads = {asyncio.ensure_future(anext(stream, None)): stream for stream in streams}
         try:
@@ -259,6 +301,14 @@ def _method(runtime: RuntimeDriver, name: str) -> Any:
     return getattr(runtime, name)
 
 
-async def _features(runtime: RuntimeDriver) -> dict[str, RuntimeFeatures]:
+def as_handler(features: RuntimeFeatures) -> RuntimeFeatures:
+    """Return an extra runtime's features as those of a handler, which it obeys by running the pod."""
+    if features.enforces is None:
+        return features
+    return replace(features, enforces=frozenset({*features.enforces, Restriction.RUNTIME_HANDLER}))
+
+
+async def features_of(runtime: RuntimeDriver) -> dict[str, RuntimeFeatures]:
+    """Return the features of each of a runtime's handlers."""
     reported = await runtime.runtime_features() if isinstance(runtime, FeatureReporting) else {}
     return {"": UNREPORTED, **reported}

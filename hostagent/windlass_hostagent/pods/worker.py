@@ -22,6 +22,7 @@ from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.fetch import next_moment, reads_since
 from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.extra_runtimes.errors import RuntimeUnavailableError
 from windlass_hostagent.pods.history import PodHistory, history_path
 from windlass_hostagent.pods.observation import PodObservation, Waiting
 from windlass_hostagent.pods.observer import Observer
@@ -142,6 +143,11 @@ class PodWorker:
 
     def _deleted(self) -> bool:
         return self.is_gone or bool(self.pod["metadata"].get("deletionTimestamp"))
+
+    def add_sandbox(self, sandbox: SandboxStatus) -> None:
+        """Take over a sandbox of an earlier agent. Call it before `run`."""
+        self._observer.track(sandbox.id, sandbox.attempt)
+        self._observed = self._observed._replace(sandboxes=[*self._observed.sandboxes, sandbox])
 
     def update(self, pod: Obj) -> None:
         """Accept a newer version of the pod. The worker's own status updates do not trigger a sync."""
@@ -382,7 +388,11 @@ class PodWorker:
 
     async def _observe(self) -> None:
         """Read the pod's sandboxes and containers from the runtime."""
-        observed = self._observed = await self._observer.observe(self.pod)
+        try:
+            observed = self._observed = await self._observer.observe(self.pod)
+        except RuntimeUnavailableError as error:
+            self._context.event(self.pod, "Warning", error.reason, f"The pod's state is unknown, because {error}")
+            raise
         if not self._is_recovered:
             self._is_recovered = True
             started_at = {c.id: self._observer.to_monotonic(c.started_at) for c in observed.containers}

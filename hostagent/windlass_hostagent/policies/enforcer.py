@@ -83,6 +83,7 @@ class PolicyEnforcer:
         self._applied: dict[PolicyKey, PolicyState] | None = None
         """The driver's state. It is None during a change, and after a failure until the next `sync`."""
         self._has_begun = False
+        self._has_tried_setup = False
         self._dirty: set[PolicyKey] = set()
         self._wake = asyncio.Event()
         self._check_at = 0.0
@@ -129,12 +130,13 @@ class PolicyEnforcer:
         """Add a pod that was just attached, and return once its policies are applied. Raises NetworkDriverError.
 
         It does not wait before the first `sync`, which covers all pods. So static pods start without an API server.
+        But a pod that a policy selects does not start while the driver's `setup` fails or hangs.
         """
         if self._sources.policies.lacks_objects:
             raise NetworkDriverError(HIDDEN)
         policies = self._policies_of(pod)
         self._attached[pod["metadata"]["uid"]] = LocalPod(pod, tuple(addresses))
-        if not self._has_begun:
+        if not self._has_begun and not (policies and self._has_tried_setup):
             return
         try:
             await self._apply(policies)
@@ -168,7 +170,6 @@ class PolicyEnforcer:
         while True:
             self._check_at = self._clock.monotonic() + CHECK_SECONDS
             try:
-                await self._driver.setup()
                 await self._sync()
                 await self._follow()
             except NetworkDriverError as error:
@@ -181,7 +182,10 @@ class PolicyEnforcer:
                 await self._clock.sleep(delay)
 
     async def _sync(self) -> None:
+        """Set the driver up, and give it all policies. New pods wait for both."""
         async with self._lock:
+            self._has_tried_setup = True
+            await self._driver.setup()
             self._dirty.clear()
             self._applied = None
             self._has_begun = True

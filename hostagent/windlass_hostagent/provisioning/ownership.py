@@ -12,7 +12,8 @@ from windlass import ApiError, Clock, ForbiddenError, NotFoundError, Obj
 from windlass.aio import first
 from windlass.apimachinery.meta import annotations_of
 from windlass.apis.resources import PERSISTENTVOLUMES, VOLUMESNAPSHOTCONTENTS
-from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
+from windlass.plugin.isolation.volume_errors import UnknownOutcomeError
+from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
 from windlass_hostagent.volume_calls import VolumeCalls
 from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE
 from windlass_kinds.rules.remote_volumes import has_remote_data, is_snapshot_content

@@ -19,9 +19,9 @@ from windlass.client import Informer, WorkQueue, split_key
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
 from windlass.plugin.interfaces.volume_secrets import using_secret
+from windlass.plugin.isolation.volume_errors import UnknownOutcomeError
 from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.dispatch import reconcile_concurrently
-from windlass_hostagent.driver_calls import UnknownOutcomeError
 from windlass_hostagent.driver_threads import own_threads
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.grants import describe_writer, find_writer

@@ -1,16 +1,18 @@
 """`/workers/{name}/...`: the requests that node workers serve."""
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
 import falcon
 import falcon.asgi
 
 from windlass import ApiError
+from windlass.boundary.calls import Errors
 from windlass_hostagent.extensions import Extension
-from windlass_hostlib.workers import RequestServing, WorkerRequest
+from windlass_hostlib.workers import RequestServing, WorkerRequest, WorkerResponse
 
 MAX_BODY_BYTES = 1 << 20
+ERRORS = Errors(shows_text=False)
 
 
 class WorkerRoutes:
@@ -31,17 +33,39 @@ class WorkerRoutes:
             raise falcon.HTTPError(413, description=f"the body is longer than {MAX_BODY_BYTES} bytes")
         params = {key: value if isinstance(value, str) else value[0] for key, value in req.params.items()}
         try:
-            response = await worker.driver.serve(WorkerRequest(req.method, tuple(path.split("/")), params, body))
+            response = await _serve(worker, WorkerRequest(req.method, tuple(path.split("/")), params, body))
         except ApiError as error:
             raise falcon.HTTPError(error.code, description=error.message) from error
-        except (Exception, SystemExit) as error:
-            failure = worker.calls.failure("serve", f"{worker.name} raised {type(error).__name__}", error)
-            raise falcon.HTTPInternalServerError(description=failure.message) from error
         resp.set_headers(response.headers)
         resp.content_type = response.content_type
         if isinstance(response.body, bytes):
             resp.data = response.body
         else:
-            resp.stream = response.body
+            resp.stream = response.body if worker.calls.is_built_in else _chunks(worker, response.body)
 
     on_post = on_get
+
+
+async def _serve(worker: Extension[Any], request: WorkerRequest) -> WorkerResponse:
+    """Call the worker. Raises its ApiError, or one that names its plugin."""
+    with worker.calls.guard("serve", ERRORS) as call:
+        call.report_if_slow()
+        response: WorkerResponse = await worker.driver.serve(request)
+        if not hasattr(response, "body"):
+            raise call.fail(f"returned {type(response).__name__}, not WorkerResponse")
+    return response
+
+
+async def _chunks(worker: Extension[Any], body: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Read a streamed body inside the boundary, because producing it runs the worker's code."""
+    try:
+        while True:
+            with worker.calls.guard("serve", ERRORS):
+                chunk = await anext(body, None)
+            if chunk is None:
+                return
+            yield chunk
+    finally:
+        if hasattr(body, "aclose"):
+            with worker.calls.guard("serve", ERRORS):
+                await body.aclose()

@@ -229,10 +229,10 @@ class ServiceProxier:
             return self._pods.get(namespace, name.removeprefix(POD_PREFIX))
         return self._services.get(namespace, name)
 
-    def _report_problems(self, keys: Iterable[ServiceKey], problems: Sequence[ProxyProblem]) -> None:
+    def _report_problems(self, keys: Iterable[ServiceKey], problems: Sequence[ProxyProblem] | None) -> None:
         """Record an Event for each new problem of these keys."""
         found: dict[ServiceKey, set[ProxyProblem]] = {}
-        for problem in problems:
+        for problem in problems or ():
             found.setdefault(problem.service, set()).add(problem)
         for key in keys:
             known = self._reported.pop(key, set())

@@ -17,6 +17,7 @@ from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
 from windlass_hostagent.pods.plan import spec_containers
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_hostagent.pods.steps.own_runtime import as_monitored
 from windlass_hostlib.docker_engine import DEFAULT_ENDPOINT
 from windlass_kinds.rules.claimed_volumes import claim_of
 
@@ -112,8 +113,21 @@ class AgentNode:
     async def _started(self, wanted: set[tuple[str, str]]) -> list[ContainerStatus]:
         """Return the attempts of containers, given by pod uid and name, that run or have run."""
         runtime = self._context.runtime
-        listed = [c for c in await runtime.list_containers() if (c.labels.get(LABEL_UID), c.name) in wanted]
+        containers = await self._containers_of({uid for uid, _ in wanted})
+        listed = [c for c in containers if (c.labels.get(LABEL_UID), c.name) in wanted]
         return [c for c in await resolve_unknown(runtime, listed) if c.state is not ContainerState.CREATED]
+
+    async def _containers_of(self, uids: set[str]) -> Sequence[ContainerStatus]:
+        """Return containers that include all of these pods'. A pause must not miss those of a failing runtime."""
+        router = as_monitored(self._context.runtime)
+        if router is None:
+            return await self._context.runtime.list_containers()
+        found = list(await router.default.list_containers())
+        elsewhere = uids - {container.labels.get(LABEL_UID) for container in found}
+        if any(pod["spec"].get("runtimeClassName") for pod in self.pods() if pod["metadata"]["uid"] in elsewhere):
+            for monitor in router.monitors.values():
+                found += await monitor.list_all("list_containers")
+        return found
 
     async def exec(self, pod: ObjView, container: str, command: Sequence[str], *, timeout_seconds: float) -> ExecResult:
         """Run a command in a running container."""

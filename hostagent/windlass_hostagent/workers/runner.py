@@ -5,13 +5,16 @@ from contextlib import suppress
 from functools import partial
 
 from windlass import Obj
+from windlass.aio.escapes import in_own_task
+from windlass.boundary.calls import PluginCallError
 from windlass.client import Informer
 from windlass.plugin.node_workers import NodeWorker
 from windlass_hostagent.eviction.manager import EvictionPolicy
-from windlass_hostagent.extensions import Extension
+from windlass_hostagent.extensions import ANY_ERROR, Extension
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.watching.watchers import contained
+from windlass_hostagent.worker_calls import call
 from windlass_hostagent.workers.node import AgentNode
 from windlass_hostlib.workers import NodeWatching, StartChecking
 
@@ -39,36 +42,31 @@ class WorkerRunner:
         if context.volumes is not None:
             context.volumes.on_claim_published.append(self._node.changed.set)
         if isinstance(worker.driver, StartChecking):
-            context.start_checks.append(partial(self._check_start, worker.driver))
+            context.start_checks.append(self._check_start)
         if isinstance(worker.driver, NodeWatching):
-            context.on_node.append(partial(self._on_node, worker.driver))
+            context.on_node.append(self._on_node)
             if context.node is not None:
-                self._on_node(worker.driver, context.node)
+                self._on_node(context.node)
 
-    async def _check_start(self, checker: StartChecking, pod: Obj, container: Obj) -> str:
-        if not self._is_needed(pod):
+    async def _check_start(self, pod: Obj, container: Obj) -> str:
+        # If `is_needed` fails, the check still decides: it may guard this pod's data.
+        if call(self._worker, "is_needed", pod) is False:
             return ""
-        message = await contained(self._worker, checker.check_start, self._node, pod, container)
-        return f"the check by {self._worker.title} failed; see the agent's log" if message is None else str(message)
+        message = await contained(self._worker, "check_start", self._node, pod, container)
+        if isinstance(message, str):
+            return message
+        if message is not None:
+            self._worker.calls.record("check_start", f"check_start returned {type(message).__name__}, not str")
+        return f"the check by {self._worker.title} failed; see the agent's log"
 
-    def _on_node(self, watcher: NodeWatching, node: Obj) -> None:
-        try:
-            if watcher.is_needed_on(node):
-                self._due.set()
-        except Exception as error:  # noqa: BLE001 - a plugin may raise anything
-            self._worker.calls.failure("is_needed_on", f"{self._worker.name} raised {error!r}", error)
+    def _on_node(self, node: Obj) -> None:
+        if call(self._worker, "is_needed_on", node):
+            self._due.set()
 
     def _on_pod(self, event_type: str, _old: Obj | None, new: Obj | None) -> None:
         self._node.changed.set()
-        if event_type != "DELETED" and new is not None and self._is_needed(new):
+        if event_type != "DELETED" and new is not None and call(self._worker, "is_needed", new):
             self._due.set()
-
-    def _is_needed(self, pod: Obj) -> bool:
-        try:
-            return self._worker.driver.is_needed(pod)
-        except Exception as error:  # noqa: BLE001 - a plugin may raise anything
-            self._worker.calls.failure("is_needed", f"{self._worker.name} raised {error!r}", error)
-            return False
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -84,11 +82,8 @@ class WorkerRunner:
         retry_seconds = FIRST_RETRY_SECONDS
         while True:
             self._due.clear()
-            try:
-                await self._worker.driver.run(self._node)
-            except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
-                self._worker.calls.failure("run", f"{self._worker.name} raised {error!r}", error)
-            else:
+            with suppress(PluginCallError), self._worker.calls.guard("run", ANY_ERROR):
+                await in_own_task(partial(self._worker.driver.run, self._node))
                 return
             await self._node.clock.sleep(retry_seconds)
             retry_seconds = min(retry_seconds * 2, MAX_RETRY_SECONDS)

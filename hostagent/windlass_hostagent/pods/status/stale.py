@@ -9,12 +9,15 @@ from windlass.apimachinery.meta import namespaced_name
 from windlass.apis.resources import PODS
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
+from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE
 from windlass_hostagent.pods.status import conditions
+from windlass_hostagent.pods.steps.own_runtime import as_monitored
 
 WITHDRAW_SECONDS = 10.0
 """The node's heartbeat waits for this step."""
+EXTRA_RUNTIME_SECONDS = 2.0
 log = get_logger(__name__)
 
 
@@ -49,10 +52,27 @@ async def withdraw_stale_readiness(context: AgentContext) -> None:
 
 async def _withdraw(context: AgentContext) -> None:
     # A mirror pod has another uid than its sandbox, so pods are matched by name.
-    sandboxes = await context.runtime.list_pod_sandboxes()
+    sandboxes, is_complete = await _sandboxes(context)
     running = {(box.labels.get(LABEL_NAMESPACE), box.labels.get(LABEL_NAME)) for box in sandboxes if box.ready}
     pods = await context.client.list(PODS, field_selector=f"spec.nodeName={context.node_name}")
-    await every(*(_mark_unready(context, pod) for pod in pods["items"] if namespaced_name(pod) not in running))
+    stopped = [pod for pod in pods["items"] if namespaced_name(pod) not in running]
+    if not is_complete:
+        stopped = [pod for pod in stopped if not pod["spec"].get("runtimeClassName")]
+    await every(*(_mark_unready(context, pod) for pod in stopped))
+
+
+async def _sandboxes(context: AgentContext) -> tuple[list[SandboxStatus], bool]:
+    """Return the sandboxes, and whether all extra runtimes have listed theirs."""
+    router = as_monitored(context.runtime)
+    if router is None:
+        return list(await context.runtime.list_pod_sandboxes()), True
+    found = list(await router.sandboxes_of(""))
+    try:
+        for name in router.names:
+            found += await within(context.clock, EXTRA_RUNTIME_SECONDS, router.sandboxes_of(name))
+    except (RuntimeDriverError, TimeoutError):
+        return found, False
+    return found, True
 
 
 async def _mark_unready(context: AgentContext, pod: Obj) -> None:

@@ -2,6 +2,7 @@
 
 from windlass import Obj, RuntimeDriverError
 from windlass_hostagent.pods.context import AgentContext
+from windlass_kinds.rules.extended_resources import extended_claim_name
 
 
 async def prepare(context: AgentContext, pod: Obj) -> None:
@@ -25,6 +26,8 @@ async def unprepare(context: AgentContext, pod: Obj, *, is_gone: bool) -> None:
     try:
         await context.devices.brokers.unprepare(pod["metadata"]["uid"])
     except RuntimeDriverError as error:
+        if not (pod["spec"].get("resourceClaims") or extended_claim_name(pod)):
+            return  # the driver could not list its pods, but this cannot be one of them
         message = f"Failed to unprepare dynamic resources: {error}"
         context.event(pod, "Warning", "FailedUnprepareDynamicResources", message)
         if not is_gone:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from windlass import Obj, RuntimeDriverError
@@ -47,9 +48,15 @@ async def guarded_env(context: AgentContext, pod: Obj, container: Obj, given: De
     has_consent = pod["spec"].get("runtimeClassName") and not has_devices
     guarded: dict[str, str] = {}
     for guard in _drivers(context, VariableGuarding):
-        if not (has_consent and isinstance(guard.driver, FallbackOffering) and guard.driver.is_fallback()):
-            guarded |= await call(guard, "guarded_variables", guard.driver.guarded_variables())
+        variables = partial(_guarded_variables, guard.driver, has_consent=bool(has_consent))
+        guarded |= await call(guard, "guarded_variables", variables)
     return {name: given.env.get(name, value) for name, value in guarded.items()}
+
+
+async def _guarded_variables(driver: VariableGuarding, *, has_consent: bool) -> dict[str, str]:
+    if has_consent and isinstance(driver, FallbackOffering) and driver.is_fallback():
+        return {}
+    return dict(await driver.guarded_variables())
 
 
 def _drivers(context: AgentContext, protocol: type) -> list[Extension[Any]]:
@@ -100,9 +107,8 @@ async def _apply(
     if resolver is None:
         raise RuntimeDriverError(f"{subject} need the plugin windlass-devices-cdi on this node", reason=CONFIG_ERROR)
     try:
-        edited: ContainerConfig = await call(
-            resolver, "add_cdi_devices", resolver.driver.add_cdi_devices(config, names, user)
-        )
+        add = partial(resolver.driver.add_cdi_devices, config, names, user)
+        edited: ContainerConfig = await call(resolver, "add_cdi_devices", add, returns=ContainerConfig)
     except RuntimeDriverError as error:
         cause = error.__cause__ if isinstance(error.__cause__, RuntimeDriverError) else error
         premise = f"the OCI runtime {min(missing.values())} or a CDI specification is needed: " if missing else ""

@@ -57,13 +57,17 @@ class ImagePuller:
         self._pulls: dict[Wanted, asyncio.Future[float]] = {}
         self._queue: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
         self._extras: dict[str, ImagePuller] = {}
+        self._unserved: asyncio.Queue[ImagePuller] = asyncio.Queue()
 
     def for_runtime(self, name: str, runtime: RuntimeDriver) -> "ImagePuller":
-        """Return the puller of an extra runtime. This one's `run` serves its pulls too."""
+        """Return the puller of an extra runtime. This one's `run` serves it too.
+
+        It has its own queue, so that pulls that hang there delay no other runtime's.
+        """
         if name not in self._extras:
             records = self.records.for_runtime(name, runtime) if self.records else None
             puller = ImagePuller(runtime, self._clock, records)
-            puller._queue = self._queue
+            self._unserved.put_nowait(puller)
             self._extras[name] = puller
         return self._extras[name]
 
@@ -72,6 +76,9 @@ class ImagePuller:
         async with asyncio.TaskGroup() as group:
             for _ in range(PARALLEL_PULLS):
                 group.create_task(self._serve())
+            while True:
+                extra = await self._unserved.get()
+                group.create_task(extra.run())
 
     async def _serve(self) -> None:
         while True:

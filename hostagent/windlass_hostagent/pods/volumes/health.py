@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from windlass import Clock, Obj
 from windlass.aio import first
 from windlass.plugin.interfaces.volume import VolumeMonitor
-from windlass_hostagent.driver_calls import redact
+from windlass.plugin.isolation.volume_errors import redact
 from windlass_hostagent.pods.volumes.uses import Use, VolumeUses
 
 POLL_SECONDS = 15.0

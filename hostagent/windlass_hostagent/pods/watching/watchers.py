@@ -1,8 +1,7 @@
 """Tells the workers that follow containers about changes, and lets them read a container before it is removed."""
 
-import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from typing import Any
 
 from windlass import Clock, Obj
@@ -10,6 +9,7 @@ from windlass.aio import every
 from windlass.plugin.interfaces.runtime import ContainerStats, ContainerStatus, LogLine, RuntimeDriver
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.observation import LABEL_NAMESPACE, LABEL_UID
+from windlass_hostagent.worker_calls import call, call_within
 from windlass_hostlib.workers import ContainerWatching, LogFiles, PodContainers, PodInspecting, PodStage, PodUsage
 
 CALL_SECONDS = 30.0
@@ -17,14 +17,9 @@ PODS_AT_ONCE = 16
 """With all pods of a node at once, the last calls would exceed `CALL_SECONDS`."""
 
 
-async def contained(worker: Extension[Any], method: Callable[..., Awaitable[Any]], *arguments: Any) -> Any:
-    """Return the result of a worker's method; None if it raises or does not return in time."""
-    try:
-        async with asyncio.timeout(CALL_SECONDS):
-            return await method(*arguments)
-    except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
-        worker.calls.failure(method.__name__, f"{worker.name} raised {error!r}", error)
-        return None
+async def contained(worker: Extension[Any], method: str, *arguments: Any) -> Any:
+    """Return the result of a worker's method; None if it fails or does not return in time."""
+    return await call_within(CALL_SECONDS, worker, method, *arguments)
 
 
 class RuntimeNode:
@@ -72,7 +67,7 @@ class ContainerWatchers:
     def add(self, workers: Iterable[Extension[Any]], node: RuntimeNode) -> None:
         """Add those of the workers that want to follow the containers."""
         able = (worker for worker in workers if isinstance(worker.driver, ContainerWatching))
-        self._workers += [worker for worker in able if _call(worker, worker.driver.watch, node)]
+        self._workers += [worker for worker in able if call(worker, "watch", node)]
 
     def __bool__(self) -> bool:
         """Return whether any worker follows containers."""
@@ -96,7 +91,7 @@ class ContainerWatchers:
         if self._known.get(pod.uid) != pod:
             self._known[pod.uid] = pod
             for worker in self._workers:
-                _call(worker, worker.driver.on_containers, pod)
+                call(worker, "on_containers", pod)
 
     async def before_removal(
         self, containers: Sequence[ContainerStatus], on_progress: Callable[[], None] = lambda: None
@@ -117,12 +112,4 @@ class ContainerWatchers:
             await self._before_removal(PodContainers(uid, namespace, PodStage.DELETED, containers))
 
     async def _before_removal(self, pod: PodContainers) -> None:
-        await every(*(contained(worker, worker.driver.before_removal, pod) for worker in self._workers))
-
-
-def _call(worker: Extension[Any], method: Callable[[Any], Any], argument: Any) -> Any:
-    try:
-        return method(argument)
-    except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
-        worker.calls.failure(method.__name__, f"{worker.name} raised {error!r}", error)
-        return None
+        await every(*(contained(worker, "before_removal", pod) for worker in self._workers))

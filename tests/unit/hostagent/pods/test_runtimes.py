@@ -165,13 +165,6 @@ async def test_another_pinned_image_does_not_keep_an_image():
     runtime.remove_image.assert_awaited_once_with("app:1")
 
 
-async def test_the_node_is_not_ready_without_an_extra_runtime(boxes):
-    default = boxes().runtime
-    broken = replace(await default.status(), ready=False, message="crun is not installed")
-    status = await RuntimeRouter(default, {"oci": SimpleNamespace(status=returning(broken))}).status()
-    assert (status.ready, status.message) == (False, "oci: crun is not installed")
-
-
 async def test_the_events_end_with_those_of_any_runtime(boxes):
     async def one_event():
         yield "exited"

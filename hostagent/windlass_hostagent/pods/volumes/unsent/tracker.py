@@ -16,7 +16,8 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.unsent_writes import UnsentWrites, VolumeUploader
 from windlass.plugin.interfaces.volume import VolumeFencer
-from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, redact
+from windlass.plugin.isolation.volume_errors import redact
+from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
 from windlass_hostagent.pods.volumes.unsent.condition import Report, describe, describe_failure
 from windlass_hostagent.pods.volumes.unsent.publisher import ClaimPublisher

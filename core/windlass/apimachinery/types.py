@@ -16,11 +16,13 @@ if TYPE_CHECKING:
 
     ObjectT = TypeVar("ObjectT", bound=ObjView, default=Obj)
     ObjectT_co = TypeVar("ObjectT_co", bound=ObjView, default=Obj, covariant=True)
+    OwnedT = TypeVar("OwnedT", bound=ObjView, default=Obj)
 else:
     from typing import TypeVar
 
     ObjectT = TypeVar("ObjectT", bound=ObjView)
     ObjectT_co = TypeVar("ObjectT_co", bound=ObjView, covariant=True)
+    OwnedT = TypeVar("OwnedT", bound=ObjView)
 
 BUILT_IN_MODULES = ("windlass.", "windlass_api.", "windlass_auth.", "windlass_kinds.")
 """The prefixes of the modules that define built-in schemas."""

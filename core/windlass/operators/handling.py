@@ -2,10 +2,11 @@
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from typing import Any, Generic, cast
 
 from windlass.apimachinery.meta import new_controller_ref
 from windlass.apimachinery.scheme import Resource
-from windlass.apimachinery.types import Obj, ObjView
+from windlass.apimachinery.types import Obj, ObjectT, ObjView, OwnedT
 from windlass.errors import NotFoundError, WindlassError
 from windlass.plugin.interfaces.controller import ControllerContext
 
@@ -23,8 +24,8 @@ class PermanentError(WindlassError):
 
 
 @dataclass(slots=True)
-class Handling:
-    """The argument of a handler.
+class Handling(Generic[ObjectT]):
+    """The argument of a handler. For a `Resource[Website]`, annotate it as `Handling[Website]`.
 
     - `obj`: a copy of the object.
     - `context`: the client, informers, event recorder, clock and the plugin's configuration.
@@ -33,14 +34,14 @@ class Handling:
       raises `TemporaryError`.
     """
 
-    obj: Obj
+    obj: ObjectT
     context: ControllerContext
     operator_name: str
     status: Obj = field(default_factory=dict)
-    _former: Callable[[], Obj | None] | None = field(default=None, repr=False)
+    _former: Callable[[], ObjectT | None] | None = field(default=None, repr=False)
 
     @property
-    def former(self) -> Obj | None:
+    def former(self) -> ObjectT | None:
         """The object as it was last handled without an error; None if it is new or that is unknown.
 
         It has the name, the labels, and everything outside the metadata and status. It needs `keep_former=True`.
@@ -49,7 +50,7 @@ class Handling:
             raise RuntimeError("`former` needs Operator(..., keep_former=True)")
         return self._former()
 
-    async def own(self, resource: Resource, manifest: ObjView, *, adopt: bool = False) -> Obj:
+    async def own(self, resource: Resource[OwnedT], manifest: ObjView, *, adopt: bool = False) -> OwnedT:
         """Apply an object server-side and return it.
 
         It is deleted with `obj`, whose name and namespace are its defaults. If an object of that name exists that the
@@ -65,8 +66,9 @@ class Handling:
         if namespace and (not resource.namespaced or metadata.setdefault("namespace", namespace) != namespace):
             raise PermanentError(f"an object in {namespace} can own only objects in that namespace")
         wanted = {"apiVersion": resource.api_version, **manifest, "metadata": metadata}
+        untyped = cast("Resource", resource)
         try:
-            return await apply_owned(self.context.client, resource, wanted, manager=self.operator_name, adopt=adopt)
+            owned = await apply_owned(self.context.client, untyped, wanted, manager=self.operator_name, adopt=adopt)
         except NotOwnedError as error:
             raise TemporaryError(str(error)) from error
         except NotFoundError as error:
@@ -74,27 +76,28 @@ class Handling:
                 raise
             message = f"the API server does not serve {resource.qualified}; add the plugin or CRD that has them"
             raise NotFoundError(message, details=error.details) from error
+        return cast("OwnedT", owned)
 
 
-Handler = Callable[[Handling], Awaitable[None]]
+Handler = Callable[[Handling[ObjectT]], Awaitable[None]]
 
 
 @dataclass(slots=True)
 class Handlers:
     """An operator's handlers, in the order of their declaration. Each timer has its interval in seconds."""
 
-    create: list[Handler] = field(default_factory=list)
-    update: list[Handler] = field(default_factory=list)
-    delete: list[Handler] = field(default_factory=list)
-    reconcile: list[Handler] = field(default_factory=list)
-    timers: list[tuple[float, Handler]] = field(default_factory=list)
+    create: list[Handler[Any]] = field(default_factory=list)
+    update: list[Handler[Any]] = field(default_factory=list)
+    delete: list[Handler[Any]] = field(default_factory=list)
+    reconcile: list[Handler[Any]] = field(default_factory=list)
+    timers: list[tuple[float, Handler[Any]]] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
     """The options of an `Operator`."""
 
-    owns: tuple[Resource, ...] = ()
+    owns: tuple[Resource[Any], ...] = ()
     label_selector: str = ""
     timeout_seconds: float | None = None
     workers: int | None = None

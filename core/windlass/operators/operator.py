@@ -3,15 +3,17 @@
 import inspect
 import re
 from collections.abc import Callable, Sequence
+from typing import Any, Generic
 
 from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import ObjectT, ObjView
 from windlass.operators.handling import Handler, Handlers, Settings
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
-class Operator:
+class Operator(Generic[ObjectT]):
     """A controller for one resource. Return its `registration()` from the hook `register_controllers`.
 
     A handler is an `async` function that takes a `Handling`. It may be called more than once for a change, so it must
@@ -26,9 +28,9 @@ class Operator:
     def __init__(  # noqa: PLR0913 - each option by keyword
         self,
         name: str,
-        resource: Resource,
+        resource: Resource[ObjectT],
         *,
-        owns: Sequence[Resource] = (),
+        owns: Sequence[Resource[ObjView]] = (),
         label_selector: str = "",
         timeout_seconds: float | None = None,
         workers: int | None = None,
@@ -43,36 +45,36 @@ class Operator:
         if keep_former and resource.qualified == "secrets":
             raise ValueError(f"operator {name}: keep_former would copy each Secret's data into an annotation")
         self.name = name
-        self._resource = resource
+        self._resource: Resource[Any] = resource
         self._settings = Settings(tuple(owns), label_selector, timeout_seconds, workers, keep_former)
         self._handlers = Handlers()
 
-    def on_create(self, handler: Handler) -> Handler:
+    def on_create(self, handler: Handler[ObjectT]) -> Handler[ObjectT]:
         """Call a handler for each object that this operator has not handled before."""
         self._handlers.create.append(_checked(handler))
         return handler
 
-    def on_update(self, handler: Handler) -> Handler:
+    def on_update(self, handler: Handler[ObjectT]) -> Handler[ObjectT]:
         """Call a handler after a change of an object's labels, or of anything outside its metadata and status."""
         self._handlers.update.append(_checked(handler))
         return handler
 
-    def on_delete(self, handler: Handler) -> Handler:
+    def on_delete(self, handler: Handler[ObjectT]) -> Handler[ObjectT]:
         """Call a handler before an object is removed. A finalizer keeps the object until the handler is done."""
         self._handlers.delete.append(_checked(handler))
         return handler
 
-    def reconcile(self, handler: Handler) -> Handler:
+    def reconcile(self, handler: Handler[ObjectT]) -> Handler[ObjectT]:
         """Call a handler when the manager starts, and after any change of an object or of an object that it owns."""
         self._handlers.reconcile.append(_checked(handler))
         return handler
 
-    def timer(self, *, seconds: float) -> Callable[[Handler], Handler]:
+    def timer(self, *, seconds: float) -> Callable[[Handler[ObjectT]], Handler[ObjectT]]:
         """Call a handler for each object at once, and then at an interval."""
         if seconds <= 0:
             raise ValueError(f"operator {self.name}: a timer's seconds must be positive")
 
-        def add(handler: Handler) -> Handler:
+        def add(handler: Handler[ObjectT]) -> Handler[ObjectT]:
             self._handlers.timers.append((seconds, _checked(handler)))
             return handler
 
@@ -88,7 +90,7 @@ class Operator:
         return OperatorRunner(self.name, self._resource, self._handlers, context, self._settings)
 
 
-def _checked(handler: Handler) -> Handler:
+def _checked(handler: Handler[ObjectT]) -> Handler[ObjectT]:
     if not inspect.iscoroutinefunction(handler):
         raise TypeError(f"{handler!r} cannot be a handler: declare it with `async def`")
     return handler

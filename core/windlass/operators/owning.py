@@ -2,7 +2,7 @@
 
 from windlass.apimachinery.meta import get_controller_of
 from windlass.apimachinery.scheme import Resource
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.client.client import Client
 from windlass.errors import NotFoundError, WindlassError
 
@@ -51,7 +51,7 @@ def _check_owner(existing: Obj, owner: Obj, manager: str, *, adopt: bool) -> Non
         )
 
 
-def _identity(reference: Obj) -> tuple[str, str, str]:
+def _identity(reference: ObjView) -> tuple[str, str, str]:
     """Return an owner's group, kind and name. A deleted owner's successor takes over what it has left."""
     return reference["apiVersion"].rpartition("/")[0], reference["kind"], reference["name"]
 

@@ -24,7 +24,7 @@ from windlass.api.http.response import SendChunk, Stream
 from windlass.api.http.streams import respond
 from windlass.apiserver.context import Server
 from windlass.boundary.calls import Errors, PluginCallError
-from windlass.errors import ApiError, PluginError, RequestTimeoutError
+from windlass.errors import ApiError, InvalidError, PluginError, RequestTimeoutError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.apiserver import ServerRegistration
@@ -158,11 +158,23 @@ class Extensions:
                     name = frame.f_code.co_qualname
                     error = self._plugins.calls_of(plugin).failure(name, f"{name} raised {type(cause).__name__}", error)
                     break
+        elif isinstance(error, InvalidError):
+            self._record_schema_failures(error)
         await handle_error(req, resp, error, params)
         if resp.status_code == 401:
             edit = self._server.authentication.challenges.get(_prefix(req.path))
             if edit:
                 await edit(req, resp)
+
+    def _record_schema_failures(self, error: InvalidError) -> None:
+        """Record the exceptions of a third party's validators, which the decoder has turned into field errors."""
+        name = f"kinds/{error.details.kind}"
+        plugin = self._plugins.built.get(name)
+        if plugin and self._plugins.records[plugin].is_third_party:
+            for cause in error.details.causes:
+                if cause.reason == "InternalError":
+                    reason = cause.message.removeprefix("Internal error: ")
+                    self._boundary_of(plugin).record(f"{name} schema", f"{name} schema: {reason}")
 
     @contextmanager
     def building(self, hook: Callable[[], object], plugin: str) -> Iterator[None]:

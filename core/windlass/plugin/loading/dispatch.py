@@ -139,7 +139,11 @@ class Dispatcher:
             for implementation in caller.get_hookimpls()
             if implementation.plugin_name != plugin and not implementation.wrapper
         ]
-        return next(iter(self.pm.subset_hook_caller(caller.name, others)()), None)
+        declared = next(iter(self.pm.subset_hook_caller(caller.name, others)()), None)
+        if declared and not isinstance(declared, Mapping):
+            expected = '{"section": NAME, "schema": SchemaClass}'
+            raise PluginError(f"plugin {plugin}: {caller.name} must return {expected}, got {declared!r:.100}")
+        return declared
 
     def trace(self, hook: str, plugin: str, started: float, outcome: str) -> None:
         """Record a call that began at `started`, a `time.perf_counter` value."""

@@ -206,7 +206,10 @@ def plugin_module(kinds: Iterable[KindDefinition | type[marshmallow.Schema]]) ->
     for kind in kinds:
         schema = kind.schema if isinstance(kind, KindDefinition) else kind
         is_namespaced = isinstance(kind, KindDefinition) and kind.namespaced
-        types.add_kind(translate(schema, ApiObject).schema, is_namespaced=is_namespaced)
+        name = types.add_kind(translate(schema, ApiObject).schema, is_namespaced=is_namespaced)
+        keys = types.definitions[name].keys
+        for key in keys.keys() & ApiObject.wire_fields().keys():
+            keys[key] = keys[key]._replace(description="")  # so that a release's new wording does not outdate the file
     definitions = types.definitions.values()
     annotations = " ".join(key.declaration() for definition in definitions for key in definition.keys.values())
     used = {"TypedDict", *re.findall(r"\w+", annotations)}

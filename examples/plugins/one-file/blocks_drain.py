@@ -1,12 +1,12 @@
 """Makes `windlass why` warn about a PodDisruptionBudget that keeps a Deployment's only pod from being evicted."""
 
 import windlass
-from windlass.apis.resources import DEPLOYMENTS, PODDISRUPTIONBUDGETS
 from windlass.objects import from_label_selector
+from windlass.typed import DEPLOYMENTS, PODDISRUPTIONBUDGETS, Deployment
 from windlass_diagnosis import Check, Problem
 
 
-async def blocks_drain(deployment, cluster):
+async def blocks_drain(deployment: Deployment, cluster):
     replicas = deployment["spec"]["replicas"]
     labels = deployment["spec"]["template"]["metadata"]["labels"]
     for budget in await cluster.find(PODDISRUPTIONBUDGETS, deployment["metadata"]["namespace"]):

@@ -3,14 +3,16 @@
 from collections import Counter
 
 import windlass
-from windlass.apis.resources import PODS
+from windlass.client import Client
+from windlass.typed import PODS
 
 
 class PodPhases:
     """A Falcon resource."""
 
     async def on_get(self, req, resp, namespace):
-        pods = await req.context.client.list(PODS, namespace)
+        client: Client = req.context.client
+        pods = await client.list(PODS, namespace)
         phases = Counter(pod["status"]["phase"] for pod in pods["items"])
         resp.media = {"user": req.context.user.name, "phases": phases}
 

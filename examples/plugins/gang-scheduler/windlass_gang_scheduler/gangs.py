@@ -5,18 +5,15 @@ that must start together.
 """
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
 
 import numpy as np
 
-from windlass import Resource
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, SUCCESS, Code, PluginStatus, Preview, SchedulerHandle
+from windlass.typed import PODS, Pod
 
 NAME = "gang.example.com/name"
 SIZE = "gang.example.com/size"
-PODS = Resource("", "v1", "pods")
 
 
 class Gang:
@@ -58,15 +55,17 @@ class GangScheduler:
         """Stop watching pods."""
         self._stop()
 
-    def _on_pod(self, _event: str, old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> None:
-        metadata = (new or old or {})["metadata"]
+    def _on_pod(self, _event: str, old: Pod | None, new: Pod | None) -> None:
+        pod = new or old
+        assert pod is not None
+        metadata = pod["metadata"]
         labels = metadata.get("labels") or {}
         if NAME not in labels:
             return
         key = (metadata["namespace"], labels[NAME])
         uid = metadata["uid"]
         gang = self._gangs.setdefault(key, Gang())
-        has_ended = new is None or (new.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+        has_ended = new is None or new["status"].get("phase") in ("Succeeded", "Failed")
         if has_ended:
             gang.members.discard(uid)
             gang.placed.pop(uid, None)

@@ -1,6 +1,6 @@
 """Reserves and releases seats. Every pod that was granted a seat has its Lease, so a crash can only leak a seat."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 
 from windlass import (
@@ -12,9 +12,9 @@ from windlass import (
     Obj,
     UnknownOutcomeError,
 )
-from windlass.apis.resources import LEASES, PODS
 from windlass.objects import labels_of
 from windlass.plugin.apiserver import ServerContext, Write
+from windlass.typed import LEASES, PODS, Lease
 
 LABEL = "example.org/licence"
 NAMESPACE = "kube-system"
@@ -30,13 +30,13 @@ def holder_of(pod: Obj) -> str:
     return "{namespace}/{name}/{uid}".format_map(pod["metadata"])
 
 
-async def taken_seats(server: ServerContext, licence: str = "") -> list[Obj]:
+async def taken_seats(server: ServerContext, licence: str = "") -> Sequence[Lease]:
     """Return the Leases of one licence, or of all."""
     selector = f"{LABEL}={licence}" if licence else LABEL
     return (await server.client.list(LEASES, NAMESPACE, label_selector=selector))["items"]
 
 
-async def release(server: ServerContext, seat: Obj) -> None:
+async def release(server: ServerContext, seat: Lease) -> None:
     """Free a seat, unless another server has freed it, and perhaps granted it again."""
     with suppress(NotFoundError, ConflictError):
         await server.client.delete(LEASES, seat["metadata"]["name"], NAMESPACE, uid=seat["metadata"]["uid"])
@@ -72,7 +72,7 @@ class SeatWrapper:
                 await release(self.server, seat)
             raise
 
-    async def reserve(self, pod: Obj, *, dry_run: bool) -> Obj | None:
+    async def reserve(self, pod: Obj, *, dry_run: bool) -> Lease | None:
         """Return the Lease of a newly taken seat, or None in a dry run. Raises ForbiddenError if none is free."""
         licence = licence_of(pod)
         count = self.server.config["seats"].get(licence, 0)
@@ -108,7 +108,7 @@ class SeatRepair:
                 if not await self.is_held(seat):
                     await release(self.server, seat)
 
-    async def is_held(self, seat: Obj) -> bool:
+    async def is_held(self, seat: Lease) -> bool:
         namespace, name, uid = seat["spec"]["holderIdentity"].split("/")
         try:
             pod = await self.server.client.get(PODS, name, namespace)  # `server.reader` may lag behind

@@ -1,10 +1,14 @@
 """Tests the plan alone, then the whole plugin in an in-process cluster."""
 
+from pathlib import Path
+
 import pytest
 import windlass_websites.plugin
+from windlass_websites import kind, objects
 from windlass_websites.plan import plan
 
 from windlass import InvalidError
+from windlass.typed import generate_types
 
 WEBSITE = {
     "apiVersion": "example.org/v1",
@@ -12,6 +16,10 @@ WEBSITE = {
     "metadata": {"name": "blog"},
     "spec": {"host": "blog.example.org", "image": "blog:1", "replicas": 2},
 }
+
+
+def test_the_types_match_the_schema():
+    assert Path(objects.__file__).read_text() == generate_types(kind.WEBSITES)
 
 
 def test_a_website_needs_three_objects():

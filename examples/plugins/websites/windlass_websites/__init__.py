@@ -1,5 +1,6 @@
 """The kind Website and its controller."""
 
 from windlass import Resource
+from windlass_websites.objects import Website
 
-RESOURCE = Resource("example.org", "v1", "websites")
+RESOURCE = Resource[Website]("example.org", "v1", "websites")

@@ -1,5 +1,9 @@
-"""The kind: its fields, and what the API server does with its objects."""
+"""The kind: its fields, and what the API server does with its objects.
 
+After a change to the fields: python -m windlass.typed windlass_websites.kind:WEBSITES -o windlass_websites/objects.py
+"""
+
+from windlass import Obj
 from windlass.kinds import (
     AGE,
     ApiObject,
@@ -57,7 +61,7 @@ class WebsiteStrategy(Strategy):
         AGE,
     )
 
-    def validate(self, obj: dict) -> list[FieldError]:
+    def validate(self, obj: Obj) -> list[FieldError]:
         """Reject a host that is not a fully qualified domain name."""
         host = obj["spec"]["host"]
         return (

@@ -1,11 +1,10 @@
 """What a Website needs. Pure: the whole logic is here, and is tested without a cluster."""
 
-from typing import Any
+from windlass import Obj
+from windlass_websites.objects import Website
 
-Obj = dict[str, Any]
 
-
-def plan(website: Obj) -> list[tuple[str, Obj]]:
+def plan(website: Website) -> list[tuple[str, Obj]]:
     """Return the objects that a Website needs, each with its resource name."""
     name = website["metadata"]["name"]
     spec = website["spec"]

@@ -18,7 +18,7 @@ ROOT = usage.ROOT
 PACKAGES = {"windlass", "windlass_kinds", *(module.partition(".")[0] for module in PLUGIN_MODULES)}
 MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects windlass_kinds.objects.* errors clock "
-    "logs aio tls commands documents operators plugin.apiserver plugin.formats plugin.reports plugin.traces "
+    "logs aio tls commands documents operators typed plugin.apiserver plugin.formats plugin.reports plugin.traces "
     "plugin.node_workers plugin.contexts admission.policy "
     "plugin.hostfs.* windlass_hostlib.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"
@@ -97,8 +97,20 @@ def declaration(module, node):
     first, last = node.lineno, node.end_lineno
     if hasattr(node, "body"):
         first, last = min(one.lineno for one in (node, *node.decorator_list)), max(first, node.body[0].lineno - 1)
+        if "overload" in map(ast.unparse, node.decorator_list):  # its body is on the header's last line
+            last = node.end_lineno
     text = textwrap.dedent("\n".join(parse(module)[1][first - 1 : last]))
     return re.sub(r"  # (noqa|type):.*|^@(abstractmethod|cache|lru_cache).*\n", "", text).rstrip().removesuffix(":")
+
+
+def signatures(module, parent, function):
+    """Return a method's overloads, and its own header unless they show all of its parameters."""
+    same_name = [one for one in parent.body if getattr(one, "name", "") == function.name]
+    overloads = [declaration(module, one) for one in same_name if "overload" in map(ast.unparse, one.decorator_list)]
+    shown = [text.removesuffix(": ...") for text in overloads]
+    if not shown or any("Unpack[" in text for text in shown):
+        shown.append(declaration(module, function))
+    return "\n".join(shown)
 
 
 def describe_class(module, node):
@@ -120,7 +132,7 @@ def describe_class(module, node):
         yield table(("Attribute", "Description"), described)
     for name, (member, text) in members.items():
         if name not in attributes:
-            yield from (code(declaration(module, member), "python"), prose(text))
+            yield from (code(signatures(module, node, member), "python"), prose(text))
 
 
 def title(module, name):

@@ -13,6 +13,8 @@ GENERATED = ("plugin_types.md", "supporting_names.md", "plugin_hooks.md")
 BLOCK = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 TEMPLATE_WORDS = {"name": "mine", "package": "windlass_mine", "class": "Mine"}
 MAX_EXAMPLE_LINES = 12
+MISTAKE = "# wrong:"
+"""Marks a block of a guide that shows a mistake, and so is no example."""
 
 
 def guides():
@@ -28,7 +30,7 @@ def link_to(guide):
 def sources():
     """Yield (where, source) for the code that users read: first the guides, then the templates, then the examples."""
     for path in guides():
-        yield from ((link_to(path), block) for block in BLOCK.findall(path.read_text()))
+        yield from ((link_to(path), block) for block in BLOCK.findall(path.read_text()) if MISTAKE not in block)
     for path in sorted(ROOT.glob("core/windlass/cli/templates/*/*.py.tmpl")):
         source = Template(path.read_text()).safe_substitute(TEMPLATE_WORDS)
         yield f"`windlass plugins new --type {path.parent.name}`", source

@@ -4,6 +4,7 @@ import json
 import re
 import socket
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 from tests.support.pods import pod_manifest
@@ -104,6 +105,13 @@ class Claim:
                 raise AssertionError(f"the program is still blocked after {OPERATION_SECONDS} s") from None
             except OSError:
                 return {}
+
+    def receive_what_arrived(self, connection):
+        """Return the response of a program whose node is off, or {} if it had not sent all of it."""
+        connection.settimeout(0.5)
+        with suppress(AssertionError):
+            return self.receive(connection)
+        return {}
 
     def call(self, node, **operation):
         return self.receive(self.send(node, **operation))

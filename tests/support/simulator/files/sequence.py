@@ -1,6 +1,5 @@
 """The operations of one seed, and the checks of its claim. Each method blocks, and runs beside those of other seeds."""
 
-import select
 import time
 from contextlib import suppress
 from dataclasses import asdict
@@ -139,9 +138,7 @@ class Sequence:
         self.note(f"{node} loses power")
         if node in self._blocked:
             operation, connection = self._blocked.pop(node)
-            has_returned, _, _ = select.select([connection], [], [], 0)
-            self._record(operation, self.claim.receive(connection) if has_returned else {})
-            connection.close()
+            self._record(operation, self.claim.receive_what_arrived(connection))
         self.model.lose_power(node)
         self._may_set_aside.add(node)
         if self.model.unsent(node):

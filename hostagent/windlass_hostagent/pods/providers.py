@@ -29,7 +29,7 @@ class ImageProviders:
             if not registry:
                 continue
             if earlier := self._providers.get(registry):
-                earlier.calls.record("registry", f"{earlier.name} is not used: {provider.title} also has {registry}")
+                earlier.calls.failure("registry", f"{earlier.name} is not used: {provider.title} also has {registry}")
             self._providers[registry] = provider
         self._names: dict[tuple[str, str], str] = {}
 
@@ -79,5 +79,5 @@ def _registry_of(provider: Extension[ImageProvider]) -> str:
         return ""
     if registry and isinstance(registry, str):
         return registry
-    provider.calls.record("registry", f"{provider.name} is not used: set its attribute `registry`")
+    provider.calls.failure("registry", f"{provider.name} is not used: set its attribute `registry`")
     return ""

@@ -3,8 +3,7 @@
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, ParamSpec, TypeVar
 
-from windlass.boundary.calls import Errors, PluginCallError
-from windlass.boundary.tasks import CURRENT_CALL
+from windlass.boundary.calls import CURRENT_CALL, Errors, PluginCallError
 from windlass.errors import ApiError, ConflictError, WindlassError
 
 P = ParamSpec("P")

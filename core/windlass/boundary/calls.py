@@ -2,16 +2,17 @@
 
 import asyncio
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
+from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Any, Self, TypeVar
 
 from prometheus_client import Counter
 
 from windlass.aio.escapes import BlockedError, cancellations, describe, is_shutdown, original
 from windlass.boundary.failures import PAUSE_SECONDS, Failures
-from windlass.boundary.tasks import CURRENT_CALL, contain_new_tasks
+from windlass.boundary.tasks import OnEscape, contain_new_tasks
 from windlass.errors import ApiError, InternalServerError
 from windlass.logs import get_logger
 
@@ -23,6 +24,8 @@ PLUGIN_FAILURES = Counter(
 SLOW_CALLS = Counter(
     "windlass_plugin_slow_calls", "Plugin calls that took longer than `plugins.slow_seconds`.", ["plugin", "hook"]
 )
+CURRENT_CALL: ContextVar["Call | None"] = ContextVar("plugin_call", default=None)
+"""The call into a plugin that runs now, or that created the current task."""
 log = get_logger(__name__)
 
 
@@ -121,7 +124,7 @@ class Call:
             self._token = CURRENT_CALL.set(None)
         else:
             self._token = CURRENT_CALL.set(self)
-            contain_new_tasks()
+            contain_new_tasks(_on_escape)
         return self
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: TracebackType | None) -> None:
@@ -191,3 +194,15 @@ class Call:
             self.has_timed_out = True
             raise self.fail(f"{problem} {seconds:g} s", cause) from cause
         return result
+
+
+def _on_escape() -> OnEscape | None:
+    call = CURRENT_CALL.get()
+    return None if call is None else call.raised
+
+
+async def outside_plugin(work: Coroutine[Any, Any, None]) -> None:
+    """Run Windlass's own work for a plugin that has called it, without attributing that work to the plugin."""
+    context = copy_context()
+    context.run(CURRENT_CALL.set, None)
+    await context.run(asyncio.create_task, work)

@@ -8,37 +8,32 @@ third-party plugins has none.
 import asyncio
 from collections.abc import Callable, Coroutine, Generator
 from contextlib import suppress
-from contextvars import ContextVar, copy_context
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any
 
 from windlass.aio.escapes import BlockedError
 
-if TYPE_CHECKING:
-    from windlass.boundary.calls import Call
-
-CURRENT_CALL: ContextVar["Call | None"] = ContextVar("plugin_call", default=None)
-"""The call into a plugin that runs now, or that created the current task."""
+OnEscape = Callable[[BaseException], Exception]
+"""Records an exception that would end the loop, and returns the one to raise instead."""
 
 
-async def outside_plugin(work: Coroutine[Any, Any, None]) -> None:
-    """Run Windlass's own work for a plugin that has called it, without attributing that work to the plugin."""
-    context = copy_context()
-    context.run(CURRENT_CALL.set, None)
-    await context.run(asyncio.create_task, work)
+def contain_new_tasks(current: Callable[[], OnEscape | None]) -> None:
+    """Install the task factory in the running loop, if there is one and it has no other factory.
 
-
-def contain_new_tasks() -> None:
-    """Install the task factory in the running loop, if there is one and it has no other factory."""
+    `current` is called for each new task, and returns None if no plugin creates it.
+    """
     with suppress(RuntimeError):
         loop = asyncio.get_running_loop()
         if loop.get_task_factory() is None:
-            loop.set_task_factory(_create_task)
+            loop.set_task_factory(partial(_create_task, current))
 
 
-def _create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> "asyncio.Task[Any]":
-    call = CURRENT_CALL.get()
-    if call is not None and asyncio.iscoroutine(coroutine):
-        coroutine = _Contained(coroutine, call.raised)
+def _create_task(
+    current: Callable[[], OnEscape | None], loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any
+) -> "asyncio.Task[Any]":
+    on_escape = current()
+    if on_escape is not None and asyncio.iscoroutine(coroutine):
+        coroutine = _Contained(coroutine, on_escape)
     if options.get("eager_start") is None:
         options.pop("eager_start", None)  # uvloop passes it, and Python 3.11 does not know it
     return asyncio.Task(coroutine, loop=loop, **options)
@@ -47,7 +42,7 @@ def _create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any
 class _Contained(Coroutine[Any, Any, Any]):
     """Forwards each step. An `async def` would leave the coroutine unawaited if the task is cancelled at once."""
 
-    def __init__(self, coroutine: Any, on_escape: Callable[[BaseException], Exception]) -> None:
+    def __init__(self, coroutine: Any, on_escape: OnEscape) -> None:
         self._coroutine = coroutine
         self._on_escape = on_escape
 

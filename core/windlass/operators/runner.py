@@ -14,8 +14,7 @@ from windlass.apimachinery.meta import OPERATOR_PREFIX, annotations_of, get_cont
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.apimachinery.types import Obj
-from windlass.boundary.calls import Boundary
-from windlass.boundary.tasks import CURRENT_CALL, outside_plugin
+from windlass.boundary.calls import CURRENT_CALL, Boundary, outside_plugin
 from windlass.client import own_key, split_key
 from windlass.errors import NotFoundError
 from windlass.operators import marks

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from contextlib import contextmanager
 from types import FrameType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from prometheus_client import Counter
 
@@ -19,8 +19,6 @@ from windlass.logs import get_logger
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-
-    from windlass.plugin.loading.manager import PluginManager
 
 STALL_SECONDS = 5.0
 STACK_LINES = 6
@@ -92,8 +90,25 @@ def _place(frame: FrameType) -> str:
     return f"{frame.f_globals.get('__name__', '?')}:{frame.f_lineno} {frame.f_code.co_name}"
 
 
+class Plugins(Protocol):
+    """What the watchdog needs of a `PluginManager`."""
+
+    @property
+    def interrupt_seconds(self) -> float:
+        """How long a plugin may block the loop, or 0 for no limit."""
+        ...
+
+    def owner_of(self, module: str) -> str:
+        """Return a module's third-party plugin, or ''."""
+        ...
+
+    def note_stall(self, plugin: str, reason: str) -> None:
+        """Record that a plugin has blocked the loop."""
+        ...
+
+
 @contextmanager
-def watched_loop(plugins: "PluginManager") -> "Iterator[None]":
+def watched_loop(plugins: Plugins) -> "Iterator[None]":
     """Watch the running loop for the duration of the context."""
     watchdog = LoopWatchdog(plugins.owner_of, plugins.note_stall, interrupt_seconds=plugins.interrupt_seconds)
     watchdog.start()

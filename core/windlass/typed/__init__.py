@@ -12,6 +12,7 @@ result of `Client.list`. `ObjectT` is the type variable for a function of any re
 
 from typing import TYPE_CHECKING, Any
 
+from windlass.apimachinery.lists import ObjectList as ObjectList
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apimachinery.types import ObjectT as ObjectT
 from windlass.typed.built_in import *  # noqa: F403 - several hundred generated names
@@ -20,10 +21,8 @@ if TYPE_CHECKING:
     import marshmallow
     from typing_extensions import ReadOnly as ReadOnly
 
-    from windlass.apimachinery.lists import ObjectList as ObjectList
     from windlass.apimachinery.scheme import KindDefinition
 else:
-    ObjectList = dict
 
     class ReadOnly:
         """Marks a key of a `TypedDict` for type checkers. At run time, `ReadOnly[T]` is `T`."""

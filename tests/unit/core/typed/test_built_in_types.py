@@ -74,6 +74,7 @@ def test_the_module_imports_nothing_else():
     program = "import sys, windlass; before = set(sys.modules); import windlass.typed; print(*sorted(sys.modules.keys() - before))"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout.split() == [
+        "windlass.apimachinery.lists",
         "windlass.apis",
         "windlass.apis.resources",
         "windlass.typed",

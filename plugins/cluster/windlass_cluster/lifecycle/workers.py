@@ -2,6 +2,7 @@
 
 import asyncio
 
+from windlass.aio.escapes import in_own_task
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.logs import silenced
@@ -31,7 +32,7 @@ def purge_workers(cluster: Cluster, data_dir: DataDir) -> None:
             with silenced():
                 worker = drivers.plugins.driver(hook, state_dir.name, {"node_name": node, "state_dir": str(state_dir)})
             if isinstance(worker, Purging):
-                asyncio.run(asyncio.wait_for(worker.purge(), PURGE_SECONDS))
+                asyncio.run(asyncio.wait_for(in_own_task(worker.purge), PURGE_SECONDS))
         except Exception as error:  # noqa: BLE001 - a plugin may raise anything
             # The daemon of a simulated host has stopped, and its data is deleted with the directory.
             if not (cluster.nodes and drivers.of_runtime(cluster, node).daemon):

@@ -4,7 +4,7 @@ import sys
 from typing import get_type_hints
 
 import pytest
-from click.testing import CliRunner
+from click import ClickException
 from marshmallow import INCLUDE, Schema, fields, validate
 
 from windlass import KindDefinition, Resource
@@ -96,8 +96,7 @@ def test_schemas_of_the_same_name_get_distinct_types():
 
 def test_the_command_writes_a_file(tmp_path, monkeypatch):
     monkeypatch.setitem(sys.modules, "pools", sys.modules[__name__])
-    result = CliRunner().invoke(main, ["pools:Pool", "-o", str(tmp_path / "objects.py")])
-    assert result.exit_code == 0
+    main(["pools:Pool", "-o", str(tmp_path / "objects.py")], standalone_mode=False)
     assert (tmp_path / "objects.py").read_text() == generate_types(Pool)
 
 
@@ -112,9 +111,9 @@ def test_the_command_writes_a_file(tmp_path, monkeypatch):
 def test_a_wrong_reference_leaves_the_file_alone(tmp_path, reference, message):
     output = tmp_path / "objects.py"
     output.write_text("kept")
-    result = CliRunner().invoke(main, [reference, "-o", str(output)])
-    assert (result.exit_code, output.read_text()) == (1, "kept")
-    assert message in result.output
+    with pytest.raises(ClickException, match=message):
+        main([reference, "-o", str(output)], standalone_mode=False)
+    assert output.read_text() == "kept"
 
 
 def test_a_mutable_copy_shares_nothing():

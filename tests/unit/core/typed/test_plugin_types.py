@@ -1,16 +1,16 @@
 """Generating the types of a plugin's own kinds."""
 
+import subprocess
 import sys
+from pathlib import Path
 from typing import get_type_hints
 
 import pytest
-from click import ClickException
 from marshmallow import INCLUDE, Schema, fields, validate
 
 from windlass import KindDefinition, Resource
 from windlass.kinds import ApiObject, Condition, Int, IntOrString, ListOf, MapOf, Nested, ObjectSchema, Str
 from windlass.typed import generate_types, mutable_copy
-from windlass.typed.__main__ import main
 
 
 class Rule(ObjectSchema):
@@ -94,12 +94,18 @@ def test_schemas_of_the_same_name_get_distinct_types():
     assert "class Pool2(TypedDict):" in generate_types(Pool, other)
 
 
-def test_the_command_writes_a_file(tmp_path, monkeypatch):
-    monkeypatch.setitem(sys.modules, "pools", sys.modules[__name__])
-    main(["pools:Pool", "-o", str(tmp_path / "objects.py")], standalone_mode=False)
+def run_command(reference, output):
+    command = [sys.executable, "-m", "windlass.typed", reference, "-o", output]
+    return subprocess.run(command, cwd=Path(__file__).parent, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.long
+def test_the_command_writes_a_file(tmp_path):
+    assert run_command("test_plugin_types:Pool", tmp_path / "objects.py").returncode == 0
     assert (tmp_path / "objects.py").read_text() == generate_types(Pool)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("reference", "message"),
     [
@@ -111,9 +117,9 @@ def test_the_command_writes_a_file(tmp_path, monkeypatch):
 def test_a_wrong_reference_leaves_the_file_alone(tmp_path, reference, message):
     output = tmp_path / "objects.py"
     output.write_text("kept")
-    with pytest.raises(ClickException, match=message):
-        main([reference, "-o", str(output)], standalone_mode=False)
-    assert output.read_text() == "kept"
+    done = run_command(reference, output)
+    assert (done.returncode, output.read_text()) == (1, "kept")
+    assert message in done.stderr
 
 
 def test_a_mutable_copy_shares_nothing():

@@ -5,13 +5,13 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sized
 from typing import Any
 
 from windlass.apimachinery.meta import key_of
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import ObjectT, ObjView
 from windlass.client.informer import Handler, Informer
 from windlass.client.reconcile import reconcile_loop
 from windlass.client.workqueue import WorkQueue
 from windlass.clock import Clock
 
-Keys = Callable[[Obj], Iterable[str]]
+Keys = Callable[[ObjectT], Iterable[str]]
 WORKERS = 8
 
 
@@ -32,11 +32,16 @@ class KeyedLoop:
         self.queue = WorkQueue(clock)
         self._workers = workers
         self._gather_seconds = gather_seconds
-        self._feeds: list[tuple[Informer, Handler, Sized | None]] = []
+        self._feeds: list[tuple[Informer[ObjView], Handler[Any], Sized | None]] = []
         self._waits: list[Callable[[], Awaitable[None]]] = []
 
     def feed(
-        self, informer: Informer, keys: Keys, *, among: Informer | Sized | None = None, optional: bool = False
+        self,
+        informer: Informer[ObjectT],
+        keys: Keys[ObjectT],
+        *,
+        among: Informer[ObjView] | Sized | None = None,
+        optional: bool = False,
     ) -> None:
         """Enqueue `keys(object)` whenever an object changes, for both its old and its new state.
 
@@ -67,8 +72,8 @@ class KeyedLoop:
             for stop in stops:
                 stop()
 
-    def _handler(self, keys: Keys, candidates: Sized | None) -> Handler:
-        def handle(_event_type: str, old: Obj | None, new: Obj | None) -> None:
+    def _handler(self, keys: Keys[Any], candidates: Sized | None) -> Handler[Any]:
+        def handle(_event_type: str, old: ObjView | None, new: ObjView | None) -> None:
             if candidates is not None and not candidates:
                 return
             concerned = (*keys(old), *keys(new)) if old and new else keys(old or new or {})

@@ -116,7 +116,7 @@ class Subresource:
     `handlers` are as in `VirtualResource`, without list. `kind` is that of the request bodies and the results.
     """
 
-    parent: Resource
+    parent: Resource[Any]
     name: str
     handlers: Mapping[str, Callable[..., Awaitable[object]]]
     kind: KindDefinition | None = None

@@ -14,7 +14,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import ObjView
 from windlass.errors import WindlassError
 from windlass.files import atomic_file, write_atomically
 from windlass.plugin.hostfs import mounts
@@ -119,7 +119,7 @@ def remove_own_socket(folder: Path) -> None:
     (folder / OWN_SOCKET).unlink(missing_ok=True)
 
 
-def is_driver_pod(pod: Obj, root: Path) -> bool:
+def is_driver_pod(pod: ObjView, root: Path) -> bool:
     """Return whether a pod serves sockets in the directory or mounts volumes there.
 
     One that only reads it does not. Pure.

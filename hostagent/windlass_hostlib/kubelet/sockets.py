@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from windlass import Clock, Obj, RuntimeDriverError
+from windlass import Clock, ObjView, RuntimeDriverError
 from windlass.aio import shielded
 from windlass.clock import housekeeping
 from windlass.files import short_path
@@ -66,7 +66,7 @@ class KubeletSocket:
         self._server: Server | None = None
         self._lock = asyncio.Lock()
 
-    def is_mounted_by(self, pod: Obj) -> bool:
+    def is_mounted_by(self, pod: ObjView) -> bool:
         """Return whether a pod has the subdirectory or the socket as a volume."""
         paths = (volume["hostPath"]["path"] for volume in pod["spec"].get("volumes") or () if volume.get("hostPath"))
         return any(Path(path).is_relative_to(self.folder) for path in paths)

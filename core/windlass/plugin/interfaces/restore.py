@@ -52,7 +52,7 @@ class Restore:
     access: list[str] = field(default_factory=list)
     """Who has access after the restore, although it may have been revoked since the backup."""
 
-    def keep_present(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
+    def keep_present(self, resource: Resource[ObjView], where: Callable[[ObjView], bool] | None = None) -> list[str]:
         """Leave a resource's objects as they are now, and deleted if they are. Return the names of those that differ.
 
         `where` selects objects by either of their two versions. An object whose namespace is not restored is left out.
@@ -74,25 +74,25 @@ class Restore:
             names.append(self.name_of(obj))
         return sorted(names)
 
-    def keep_existing(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
+    def keep_existing(self, resource: Resource[ObjView], where: Callable[[ObjView], bool] | None = None) -> list[str]:
         """Work like `keep_present`, but let deleted objects come back."""
         existing = self.present.of(resource) if self.present else []
         names = set(map(self.name_of, filter(where, existing)))
         return self.keep_present(resource, lambda obj: self.name_of(obj) in names)
 
-    def keep_revoked(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
+    def keep_revoked(self, resource: Resource[ObjView], where: Callable[[ObjView], bool] | None = None) -> list[str]:
         """Work like `keep_present` for the backup's credentials or grants, unless the user lets them go back."""
         if self.allows_revoked_access:
             return []
         names = set(map(self.name_of, filter(where, self.objects.of(resource))))
         return self.keep_present(resource, lambda obj: self.name_of(obj) in names)
 
-    def revived(self, resource: Resource) -> list[Obj]:
+    def revived(self, resource: Resource[ObjView]) -> list[Obj]:
         """Return the objects that differ from the present ones, or all if those are lost. Use it to fill `access`."""
         present = self.present
         return [obj for obj in self.objects.of(resource) if not present or obj != present.counterpart(resource, obj)]
 
-    def remove_all(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
+    def remove_all(self, resource: Resource[ObjView], where: Callable[[ObjView], bool] | None = None) -> list[str]:
         """Leave out a resource's objects, or those that `where` selects. Return their names."""
         found = list(filter(where, self.objects.of(resource)))
         for obj in found:
@@ -137,7 +137,7 @@ class RestoreRules:
     """
     keep: Callable[[Restore], None] | str | None = None
     """Keep what must not go back in time. It runs in every restore, also without a present state."""
-    of_machines: Sequence[Resource] = ()
+    of_machines: Sequence[Resource[ObjView]] = ()
     """Resources that describe machines. They stay as they are now, and are removed if the machines are lost."""
     forget_machines: Callable[[Restore], None] | str | None = None
     """Remove or replace what belonged to a machine. It runs after the loss of all machines, and in a drill."""

@@ -109,7 +109,7 @@ class ClusterEvent(NamedTuple):
     for these events.
     """
 
-    resource: Resource
+    resource: Resource[ObjView]
     queueing_hint: Callable[[PodInfo, ObjView | None, ObjView | None], bool] | None = None
 
 

@@ -20,21 +20,21 @@ class StoredObjects:
         self._parsed: dict[str, Obj] = {}
         self.made = made
 
-    def of(self, resource: Resource) -> list[Obj]:
+    def of(self, resource: Resource[ObjView]) -> list[Obj]:
         """Return all objects of a resource."""
         prefix = _prefix(resource)
         return [self._parse(key) for key in self._values if key.startswith(prefix)]
 
-    def get(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
+    def get(self, resource: Resource[ObjView], name: str, namespace: str = "") -> Obj | None:
         """Return an object, or None."""
         key = _key(resource, {"name": name, "namespace": namespace})
         return self._parse(key) if key in self._values else None
 
-    def counterpart(self, resource: Resource, obj: ObjView) -> Obj | None:
+    def counterpart(self, resource: Resource[ObjView], obj: ObjView) -> Obj | None:
         """Return the object with the name and the namespace of `obj`, or None."""
         return self.get(resource, obj["metadata"]["name"], obj["metadata"].get("namespace", ""))
 
-    def put(self, resource: Resource, obj: Obj) -> None:
+    def put(self, resource: Resource[ObjView], obj: Obj) -> None:
         """Add or replace an object. Nothing validates it."""
         key = _key(resource, obj["metadata"])
         self._values[key] = b""
@@ -44,7 +44,7 @@ class StoredObjects:
         """Return the metadata that the API server would give a new object."""
         return {"uid": str(uuid.uuid4()), "creationTimestamp": self.made}
 
-    def remove(self, resource: Resource, obj: ObjView) -> None:
+    def remove(self, resource: Resource[ObjView], obj: ObjView) -> None:
         """Remove an object if it exists, whatever its finalizers."""
         key = _key(resource, obj["metadata"])
         self._values.pop(key, None)
@@ -74,9 +74,9 @@ def _encode(obj: Obj) -> bytes:
     return envelope.Envelope({**obj, "metadata": metadata}, envelope.dump(entries)).encode()
 
 
-def _prefix(resource: Resource) -> str:
+def _prefix(resource: Resource[ObjView]) -> str:
     return f"{resource.group or 'core'}/{resource.plural}/"
 
 
-def _key(resource: Resource, metadata: ObjView) -> str:
+def _key(resource: Resource[ObjView], metadata: ObjView) -> str:
     return f"{_prefix(resource)}{metadata.get('namespace') or '_'}/{metadata['name']}"

@@ -19,7 +19,7 @@ SECTIONS = {
     "Host agent": ("hostagent/",),
     "API client": ("core/windlass/client/",),
     "Certificates": ("core/windlass/serving/",),
-    "Plugins": ("core/windlass/plugin/",),
+    "Plugins": ("core/windlass/boundary/", "core/windlass/plugin/"),
 }
 
 

@@ -78,7 +78,8 @@ class Containment:
             kind, mistakes = translated_kind(registration)
             author.note_mistakes(mistakes)
             return named_kind(kind, self.calls_of(author))
-        if hook not in GUARDS or (hook in HOST_DRIVERS and owner.isolated) or not is_dataclass(registration):
+        can_replace = is_dataclass(registration)  # any object with a `name` counts as a registration
+        if hook not in GUARDS or (hook in HOST_DRIVERS and owner.isolated) or not can_replace:
             return registration
         name = full_name(hook, label(registration))
 
@@ -95,7 +96,7 @@ class Containment:
                 raise PluginError(author.describe())
             return GUARDS[hook](built, calls, name)
 
-        return replace(registration, build=build)  # type: ignore[type-var]
+        return replace(registration, build=build)
 
     def build(self, author: PluginRecord, name: str, build: Callable[[], Any]) -> Any:
         """Call a third party's `build`. An exception keeps its type, and a note names the plugin."""

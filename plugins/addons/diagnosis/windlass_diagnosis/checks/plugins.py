@@ -86,7 +86,7 @@ async def _failures(cluster: ClusterReader) -> Mapping[str, Sequence[Failure]]:
     """Return the failures in all readable reports, by plugin."""
 
     async def read() -> Mapping[str, Sequence[Failure]]:
-        found = defaultdict(list)
+        found: dict[str, list[Failure]] = defaultdict(list)
         async for report in cluster.scan(PLUGINREPORTS, field_selector="failing=true"):
             spec = report["spec"]
             for plugin in spec.get("plugins") or ():

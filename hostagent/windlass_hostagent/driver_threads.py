@@ -8,10 +8,12 @@ import errno
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import ParamSpec, TypeVar
+
+from windlass.boundary.threads import SeparatingExecutor
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -31,11 +33,11 @@ def own_threads(volume_name: str) -> Iterator[None]:
         _volume.reset(token)
 
 
-class AgentExecutor(ThreadPoolExecutor):
+class AgentExecutor(SeparatingExecutor):
     """The default executor of the agent's event loop."""
 
     def __init__(self, max_workers: int | None = None, monotonic: Callable[[], float] = time.monotonic) -> None:
-        super().__init__(max_workers, thread_name_prefix="asyncio")
+        super().__init__(max_workers)
         self._monotonic = monotonic
         self._running: dict[object, tuple[str, float]] = {}
 

@@ -8,7 +8,7 @@ count of requested cancellations has grown during the call.
 import asyncio
 from collections.abc import Awaitable, Callable
 from types import TracebackType
-from typing import TypeVar
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 
@@ -76,20 +76,43 @@ class contained:  # noqa: N801 - used like contextlib.suppress
         raise EscapeError(describe(error)) from error
 
 
-async def in_own_task(work: Callable[[], Awaitable[T]]) -> T:
+async def in_own_task(work: Callable[[], Awaitable[T]], *, grace_seconds: float | None = None) -> T:
     """Await work in a child task, so that the caller stops exactly when it is cancelled. Raises like `contained`.
 
     The work may cancel its own task, swallow the caller's cancellation, or raise something else during its cleanup.
+    If it still runs `grace_seconds` after that cancellation, the caller stops without it.
     """
 
     async def run() -> T:
         with contained():
             return await work()
 
-    earlier = cancellations()
+    task = asyncio.create_task(run())
+    try:
+        await asyncio.wait({task})
+    except asyncio.CancelledError:
+        task.cancel()
+        _stopping.add(task)
+        task.add_done_callback(_forget)
+        await _wait_for_cleanup(task, grace_seconds)
+        raise
     with contained():
-        try:
-            return await asyncio.create_task(run())
-        finally:
-            if cancellations() > earlier:
-                raise asyncio.CancelledError
+        return task.result()
+
+
+async def _wait_for_cleanup(task: "asyncio.Task[Any]", seconds: float | None) -> None:
+    try:
+        await asyncio.wait({task}, timeout=seconds)
+    except asyncio.CancelledError:
+        task.cancel()  # as `await task` would forward it
+        raise
+
+
+_stopping: "set[asyncio.Task[Any]]" = set()
+"""Cancelled tasks that may outlive their callers. The event loop has only weak references to them."""
+
+
+def _forget(task: "asyncio.Task[Any]") -> None:
+    _stopping.discard(task)
+    if not task.cancelled() and task.exception():
+        task.get_loop().call_exception_handler({"message": "cleanup failed", "exception": task.exception()})

@@ -17,6 +17,7 @@ from windlass.apiserver.arbiter_log import START_FAILED, report_failure
 from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import GRACE_SECONDS, ServerOptions
+from windlass.boundary.threads import SeparatingExecutor
 from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.gc_tuning import calm_collector, importing_for_life
@@ -70,6 +71,7 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
 
     async def _serve(self) -> None:
         """Serve, renew this machine's certificates, and use the server's own for new connections once it changes."""
+        asyncio.get_running_loop().set_default_executor(SeparatingExecutor())
         options: ServerOptions = self.app.options
         self.config.app = self.wsgi
         self.config.load()

@@ -15,7 +15,8 @@ Three things hold for the caller:
 
 `calls` has the guard, and `failures` the record that PluginReports publish. A plugin's code also runs outside the call
 that Windlass made: in tasks that it creates (`tasks`), and in callbacks that it gives to informers and work queues.
-Those find their plugin in the context variable `CURRENT_CALL`. `interrupting` ends a call that blocks the event loop.
+Those find their plugin in the context variable `CURRENT_CALL`. `interrupting` ends a call that blocks the event loop,
+and `threads` keeps one that blocks a thread from starving other plugins.
 
 `windlass.plugin.isolation` applies the guard to each type of registration, and adds threads and child processes.
 """

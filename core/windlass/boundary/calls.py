@@ -105,13 +105,26 @@ class Boundary:
 class Call:
     """One call into a plugin; see `Boundary.guard`."""
 
-    __slots__ = ("_cancellations", "_errors", "_slow_timer", "_token", "boundary", "has_timed_out", "name", "subject")
+    __slots__ = (
+        "_cancellations",
+        "_errors",
+        "_has_ended",
+        "_has_failed",
+        "_slow_timer",
+        "_token",
+        "boundary",
+        "has_timed_out",
+        "name",
+        "subject",
+    )
 
     def __init__(self, boundary: Boundary, name: str, errors: Errors, subject: str) -> None:
         self.boundary = boundary
         self.name = name
         self.subject = subject
         self.has_timed_out = False
+        self._has_ended = False
+        self._has_failed = False
         self._errors = errors
         self._slow_timer: asyncio.TimerHandle | threading.Timer | None = None
 
@@ -128,6 +141,7 @@ class Call:
         return self
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: TracebackType | None) -> None:
+        self._has_ended = True
         if self._slow_timer is not None:
             self._slow_timer.cancel()
         overdue = self.boundary.failures.end_overdue(self)
@@ -136,7 +150,7 @@ class Call:
         if not isinstance(error, GeneratorExit):  # the garbage collector closes a coroutine in any context
             CURRENT_CALL.reset(self._token)
         if error is None:
-            if self.subject:
+            if self.subject and not self._has_failed:
                 self.boundary.failures.resolve(self.name, self.subject)
             return
         if isinstance(error, self._errors.expected) or is_shutdown(error, self._cancellations):
@@ -154,8 +168,15 @@ class Call:
         text = describe(cause) if self._errors.shows_text else type(cause).__name__
         return self.fail(f"raised {text}", error)
 
+    def raised_in_task(self, error: BaseException) -> Exception:
+        """Like `raised`, for a task that the call has created. One that outlives the call is a failure of its own."""
+        if not self._has_ended:
+            return self.raised(error)
+        return Call(self.boundary, f"a task of {self.name}", self._errors, self.subject).raised(error)
+
     def fail(self, problem: str, cause: BaseException | None = None) -> Exception:
         """Record a problem, such as "returned None", and return the exception to raise."""
+        self._has_failed = True
         reason = f"{self.name} {problem}"
         self.boundary.record(self.name, reason, cause, subject=self.subject)
         return self._errors.raised(f"plugin {self.boundary.name}: {reason}")
@@ -198,7 +219,7 @@ class Call:
 
 def _on_escape() -> OnEscape | None:
     call = CURRENT_CALL.get()
-    return None if call is None else call.raised
+    return None if call is None else call.raised_in_task
 
 
 async def outside_plugin(work: Coroutine[Any, Any, None]) -> None:

@@ -49,6 +49,7 @@ class Failures:
         for key in list(self._failed):
             if key[1] == subject:
                 self._failed.pop(key, None)
+                self._paused_until.pop(key, None)
 
     def add_overdue(self, token: Hashable, call: str, subject: str, message: str) -> None:
         """Record a call that is still running, until `end_overdue` gets the same token."""

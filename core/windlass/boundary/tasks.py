@@ -26,6 +26,18 @@ def contain_new_tasks(current: Callable[[], OnEscape | None]) -> None:
         loop = asyncio.get_running_loop()
         if loop.get_task_factory() is None:
             loop.set_task_factory(partial(_create_task, current))
+            if loop.get_exception_handler() is None:
+                loop.set_exception_handler(_handle_exception)
+
+
+def _handle_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """Record the exception of a plugin's task that nobody has awaited."""
+    task = context.get("future")
+    coroutine = task.get_coro() if isinstance(task, asyncio.Task) else None
+    if isinstance(coroutine, _Contained) and "exception" in context:
+        coroutine.report(context["exception"])
+    else:
+        loop.default_exception_handler(context)
 
 
 def _create_task(
@@ -45,6 +57,11 @@ class _Contained(Coroutine[Any, Any, Any]):
     def __init__(self, coroutine: Any, on_escape: OnEscape) -> None:
         self._coroutine = coroutine
         self._on_escape = on_escape
+        self._is_reported = False
+
+    def report(self, error: BaseException) -> None:
+        if not self._is_reported:
+            self._on_escape(error)
 
     def send(self, value: Any) -> Any:
         return self._step(self._coroutine.send, value)
@@ -67,4 +84,5 @@ class _Contained(Coroutine[Any, Any, Any]):
         try:
             return step(*arguments)
         except (SystemExit, BlockedError) as error:
+            self._is_reported = True
             raise self._on_escape(error) from error

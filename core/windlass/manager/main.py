@@ -13,6 +13,7 @@ from pathlib import Path
 
 from windlass.aio import first, heartbeat, stop_signal
 from windlass.aio.loops import new_event_loop
+from windlass.boundary.threads import SeparatingExecutor
 from windlass.certificates import RELOAD_SECONDS, Reloader
 from windlass.client.client import Client
 from windlass.client.delegation import DelegatedAccess
@@ -159,6 +160,7 @@ async def _follow_root_ca(manager: Manager, kubeconfig: Path, clock: Clock) -> N
 
 async def run_until_signal(options: ManagerOptions) -> None:
     """Run the manager until TERM or INT; the Lease is released on exit."""
+    asyncio.get_running_loop().set_default_executor(SeparatingExecutor())
     transport = load_kubeconfig(options.kubeconfig)
     client = Client(transport, user_agent="windlass-manager")
     plugins = PluginManager(_plugins_config(options))

@@ -1,8 +1,10 @@
 """The guard around a call into a plugin. The table in `tests.support.containment` applies it to every hook."""
 
 import asyncio
+import gc
 import sys
 import threading
+from contextlib import suppress
 
 import pytest
 
@@ -12,6 +14,7 @@ from windlass.aio.loops import new_event_loop
 from windlass.boundary import failures
 from windlass.boundary.calls import PLUGIN_FAILURES, SLOW_CALLS, Boundary, Errors, PluginCallError
 from windlass.boundary.interrupting import Interrupter
+from windlass.boundary.threads import THREADS_PER_PLUGIN, SeparatingExecutor
 from windlass.errors import ForbiddenError
 
 
@@ -60,6 +63,51 @@ async def test_a_loop_stops_although_its_cleanup_hides_the_cancellation(cleanup)
     task.cancel()
     await asyncio.wait({task})
     assert task.cancelled()
+
+
+async def test_a_loop_that_ignores_its_cancellation_is_left_behind():
+    started = asyncio.Event()
+    released = asyncio.Event()
+
+    async def run():
+        started.set()
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        await released.wait()
+
+    task = asyncio.create_task(in_own_task(run, grace_seconds=0.01))
+    await started.wait()
+    task.cancel()
+    await asyncio.wait({task})
+    assert task.cancelled()
+    released.set()
+
+
+async def test_the_exception_of_a_task_that_nobody_awaits_is_recorded():
+    boundary = Boundary("p")
+
+    async def fail():
+        raise KeyError("planted")
+
+    with boundary.guard("handle", subject="shop"):
+        task = asyncio.create_task(fail())
+    await asyncio.wait({task})
+    del task
+    await asyncio.sleep(0)
+    gc.collect()
+    assert messages(boundary) == ["a task of handle raised KeyError: 'planted'"]
+
+
+async def test_a_plugins_blocked_threads_starve_nobody_else():
+    asyncio.get_running_loop().set_default_executor(SeparatingExecutor(1))
+    released = threading.Event()
+    with Boundary("stuck").guard("handle"):
+        stuck = asyncio.gather(*(asyncio.to_thread(released.wait) for _ in range(THREADS_PER_PLUGIN + 1)))
+    with Boundary("other").guard("handle"):
+        assert await asyncio.to_thread(int, "1") == 1
+    assert await asyncio.to_thread(int, "2") == 2
+    released.set()
+    await stuck
 
 
 async def test_a_failed_task_group_is_not_taken_for_a_cancellation():
@@ -121,7 +169,7 @@ def test_an_exit_in_a_task_that_nobody_awaits_does_not_stop_the_loop(new_loop):
         return task.exception()
 
     with asyncio.Runner(loop_factory=new_loop) as runner:
-        assert str(runner.run(main())) == "plugin p: start raised SystemExit: 3"
+        assert str(runner.run(main())) == "plugin p: a task of start raised SystemExit: 3"
 
 
 async def test_a_built_in_plugin_leaves_the_loop_as_it_is():

@@ -8,6 +8,8 @@ from windlass.boundary.calls import Boundary, Errors, PluginCallError
 
 ANY_ERROR = Errors(expected=(PluginCallError,))
 """A loop has nobody to respond to, so even an ApiError is its failure."""
+STOP_SECONDS = 10.0
+"""How long a cancelled loop delays the manager's next term. Its own term's fence rejects any later write."""
 
 
 class GuardedController:
@@ -21,7 +23,7 @@ class GuardedController:
     async def run(self) -> None:
         """See `Controller.run`."""
         with self._boundary.guard(f"{self._name} run", ANY_ERROR) as call:
-            await in_own_task(self._controller.run)
+            await in_own_task(self._controller.run, grace_seconds=STOP_SECONDS)
             raise call.fail("returned, but must run until it is cancelled")
 
 

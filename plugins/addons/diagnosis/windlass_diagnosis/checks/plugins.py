@@ -78,7 +78,7 @@ async def examine_handled(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Pro
 
 def _problem(name: str, failures: Sequence[Failure]) -> Problem:
     evidence = [": ".join(filter(None, failure)) for failure in failures]
-    cause = f"Calls into the plugin {name} have failed or are overdue."
+    cause = f"The plugin {name} has failed, or a call into it is overdue."
     return Problem("PluginFailed", cause, FIX.format(name=name), evidence, severity="warning")
 
 

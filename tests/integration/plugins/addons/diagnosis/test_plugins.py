@@ -51,7 +51,7 @@ def why(cluster, *arguments):
 def test_a_failure_is_a_warning_that_names_the_plugin_and_the_call(cluster, arguments, heading):
     result = why(cluster, *arguments)
     assert result.exit_code == 0
-    assert result.stdout.startswith(f"warning: {heading}\n  cause: Calls into the plugin options have failed")
+    assert result.stdout.startswith(f"warning: {heading}\n  cause: The plugin options has failed")
     assert FAILURE in result.stdout
 
 

@@ -1,11 +1,11 @@
 """Calls one handler inside its plugin's boundary, and reports on the object what goes wrong."""
 
 import asyncio
-from collections.abc import Callable
-from contextlib import AbstractContextManager, ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial
 
-from windlass.aio import first
+from windlass.aio import first, within
 from windlass.aio.escapes import describe, in_own_task, original
 from windlass.apimachinery.meta import key_of
 from windlass.apimachinery.types import Obj
@@ -38,10 +38,16 @@ class HandlerCalls:
     async def call(self, handler: Handler, handling: Handling, obj: Obj) -> None:
         """Call a handler, and raise its error after recording an Event. `obj` is safe from the handler's changes."""
         name = getattr(handler, "__name__", "handler")
+        with self.reporting(name, obj) as call, ExitStack() as slow:
+            await first(self._run(handler, handling), self._report_when_slow(call, slow, name, obj))
+
+    @contextmanager
+    def reporting(self, name: str, obj: Obj) -> Iterator[Call]:
+        """Guard a handler, or a write of its results, and record its error as an Event."""
         call = self._boundary.guard(f"controllers/{self._name} {name}", ERRORS, subject=subject_of(obj))
         try:
-            with call, ExitStack() as slow:
-                await first(in_own_task(partial(handler, handling)), self._watch(call, slow, name, obj))
+            with call:
+                yield call
         except ConflictError:
             raise  # only a stale cache
         except Exception as error:
@@ -54,20 +60,22 @@ class HandlerCalls:
         """Stop reporting the failures for an object."""
         self._boundary.failures.forget(subject)
 
-    async def _watch(self, call: Call, slow: ExitStack, name: str, obj: Obj) -> None:
-        """Report the handler once it is overdue, and raise TimeoutError at its timeout."""
-        clock = self._context.clock
-        seconds = self._timeout_seconds
-        slow_seconds = self._boundary.slow_seconds
-        if seconds is None or seconds > slow_seconds:
-            await clock.sleep(slow_seconds)
-            call.report_slow()
-            self._warn(obj, "HandlerSlow", f"{name}: has been running for more than {slow_seconds:g} s")
-            slow.enter_context(self._while_slow())
-            await (asyncio.Event().wait() if seconds is None else clock.sleep(seconds - slow_seconds))
+    async def _run(self, handler: Handler, handling: Handling) -> None:
+        """Raise TimeoutError only once the handler has ended, so that an object never has two at a time."""
+        work = in_own_task(partial(handler, handling))
+        if self._timeout_seconds is None:
+            await work
         else:
-            await clock.sleep(seconds)
-        raise TimeoutError(f"timed out after {seconds:g} s")
+            await within(self._context.clock, self._timeout_seconds, work)
+
+    async def _report_when_slow(self, call: Call, slow: ExitStack, name: str, obj: Obj) -> None:
+        """Run until cancelled. This also reports a handler that ignores its timeout."""
+        seconds = self._boundary.slow_seconds
+        await self._context.clock.sleep(seconds)
+        call.report_slow()
+        self._warn(obj, "HandlerSlow", f"{name}: has been running for more than {seconds:g} s")
+        slow.enter_context(self._while_slow())
+        await asyncio.Event().wait()
 
     def _warn(self, obj: Obj, reason: str, message: str) -> None:
         self._context.recorder.event(obj, "Warning", reason, f"{self._name}: {message}")

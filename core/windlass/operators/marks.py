@@ -1,7 +1,8 @@
 """The annotation that records which state of an object an operator has handled.
 
 Its first line is the object's UID and a digest. The UID makes a copy of an object count as new, and a digest cannot
-disclose a Secret's data. With `keep_former`, a second line has the state itself.
+disclose a Secret's data. With `keep_former`, two more lines have the digest and the content of the last state that was
+handled without an error. They are empty if that state is unknown.
 """
 
 import hashlib
@@ -32,12 +33,25 @@ def digest_in(mark: str) -> str:
 def with_copy(obj: Obj) -> str | None:
     """Return the mark with the object's state; None if that is too large."""
     state = _state(obj)
-    return f"{digest_of(obj)}\n{state}" if len(state) <= MAX_COPY_BYTES else None
+    digest = digest_of(obj)
+    return f"{digest}\n{digest}\n{state}" if len(state) <= MAX_COPY_BYTES else None
+
+
+def with_copy_in(obj: Obj, mark: str) -> str:
+    """Return the object's mark with the state that another mark has, if any."""
+    _, _, copy = mark.partition("\n")
+    return f"{digest_of(obj)}\n{copy}"
+
+
+def predates_copies(mark: str) -> bool:
+    """Return whether a mark was written without `keep_former`."""
+    return "\n" not in mark
 
 
 def former_of(obj: Obj, mark: str) -> Obj | None:
     """Return the state in an object's mark, in the form of an object. None if it has none, or one that was edited."""
-    digest, _, state = mark.partition("\n")
+    _, _, copy = mark.partition("\n")
+    digest, _, state = copy.partition("\n")
     identity = {key: obj["metadata"][key] for key in ("name", "namespace", "uid") if key in obj["metadata"]}
     try:
         content, labels = json.loads(state)

@@ -5,6 +5,7 @@ was last handled (`marks`), and each reconcile compares with it.
 """
 
 from collections.abc import Iterable
+from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import partial
@@ -46,6 +47,8 @@ class _Progress:
     timers_due: dict[int, float] = field(default_factory=dict)
     retry: _Retry | None = None
     has_owned_changed: bool = False
+    is_change_unfinished: bool = False
+    """A handler that failed may have done part of its work, so even a return to the handled state is a change."""
 
 
 def _finalizers(obj: Obj) -> list[str]:
@@ -172,7 +175,8 @@ class OperatorRunner:
         recorded = annotations_of(obj).get(self._mark, "")
         handled = recorded or progress.handled
         tracks_changes = bool(handlers.create or handlers.update or self._keeps_former)
-        changed = tracks_changes and marks.digest_in(handled) != marks.digest_of(obj)
+        differs = marks.digest_in(handled) != marks.digest_of(obj)
+        changed = tracks_changes and (differs or progress.is_change_unfinished)
         due = {
             index: timer
             for index, timer in enumerate(handlers.timers)
@@ -180,24 +184,37 @@ class OperatorRunner:
         }
         on_change = handlers.update if handled.startswith(progress.uid) else handlers.create
         of_change = on_change if changed else []
-        await self._call([*of_change, *handlers.reconcile, *(handler for _, handler in due.values())], obj, progress)
-        mark = progress.handled = self._new_mark(obj, has_changed=changed)
+        progress.is_change_unfinished = bool(of_change)
+        called = [*of_change, *handlers.reconcile, *(handler for _, handler in due.values())]
+        has_succeeded = await self._call(called, obj, progress)
+        progress.is_change_unfinished = False
+        # Without a change, no handler that has given up is called again.
+        is_complete = changed or not (handlers.create or handlers.update) or marks.predates_copies(handled)
+        mark = progress.handled = self._new_mark(obj, handled, is_handled=has_succeeded and is_complete)
         if tracks_changes and recorded != mark:
-            await self._patch(obj, progress, {"metadata": {"uid": progress.uid, "annotations": {self._mark: mark}}})
+            with self._calls.reporting("annotation", obj), suppress(NotFoundError):
+                annotated = {"uid": progress.uid, "annotations": {self._mark: mark}}
+                await self._patch(obj, progress, {"metadata": annotated})
         progress.timers_due |= {index: clock.monotonic() + seconds for index, (seconds, _) in due.items()}
         return max(0.0, min(progress.timers_due.values()) - clock.monotonic()) if progress.timers_due else None
 
-    def _new_mark(self, obj: Obj, *, has_changed: bool) -> str:
+    def _new_mark(self, obj: Obj, previous: str, *, is_handled: bool) -> str:
         if not self._keeps_former:
             return marks.digest_of(obj)
+        if not is_handled:
+            return marks.with_copy_in(obj, previous)
         mark = marks.with_copy(obj)
-        if mark is None and has_changed:
+        if mark:
+            return mark
+        mark = marks.with_copy_in(obj, "")
+        if mark != previous:
             message = f"{self._name}: the object is larger than {marks.MAX_COPY_BYTES} bytes, so `former` will be None"
             self._context.recorder.event(obj, "Warning", "FormerNotKept", message)
-        return mark or marks.digest_of(obj)
+        return mark
 
-    async def _call(self, handlers: Iterable[Handler], obj: Obj, progress: _Progress) -> None:
-        """Call handlers, and write the status that they set."""
+    async def _call(self, handlers: Iterable[Handler], obj: Obj, progress: _Progress) -> bool:
+        """Call handlers, and write the status that they set. Return False if one has given up."""
+        has_succeeded = True
         mark = annotations_of(obj).get(self._mark) or progress.handled
         former = partial(marks.former_of, obj, mark) if self._keeps_former else None
         handling = Handling(deepcopy(obj), self._context, self._name, _former=former)
@@ -205,13 +222,19 @@ class OperatorRunner:
             try:
                 await self._calls.call(handler, handling, obj)
             except PermanentError:
-                continue
+                has_succeeded = False
             except TemporaryError:
                 await self._write_status(obj, progress, handling.status)
                 raise
         await self._write_status(obj, progress, handling.status)
+        return has_succeeded
 
     async def _write_status(self, obj: Obj, progress: _Progress, status: Obj) -> None:
+        """Raise the API's error, unless it only means that the object is gone."""
+        with self._calls.reporting("status", obj), suppress(NotFoundError):
+            await self._patch_status(obj, progress, status)
+
+    async def _patch_status(self, obj: Obj, progress: _Progress, status: Obj) -> None:
         current = obj.get("status") or {}
         if any(current.get(key) != value for key, value in status.items()):
             changes = {"metadata": {"uid": progress.uid}, "status": status}

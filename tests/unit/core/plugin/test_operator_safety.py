@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+from contextlib import suppress
 from types import ModuleType
 
 import pytest
@@ -10,7 +11,7 @@ from tests.support.workloads import core, service, workload
 from windlass import hookimpl
 from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, SECRETS, SERVICES
 from windlass.errors import NotFoundError
-from windlass.operators import Operator, marks, owning
+from windlass.operators import Operator, PermanentError, marks, owning
 
 SELECTOR = "handled"
 USERS_SECRET = core("Secret", "shop", data={"password": "b2xk"})
@@ -262,6 +263,8 @@ def remembering_operator(**options):
         seen.append(it.former and it.former["data"])
         if it.obj["data"]["host"] == "failing":
             raise KeyError("host")
+        if it.obj["data"]["host"] == "rejected":
+            raise PermanentError("host")
 
     for decorator in (operator.on_create, operator.on_update, operator.on_delete):
         decorator(note)
@@ -279,6 +282,68 @@ def test_handlers_get_the_state_that_was_last_handled(start):
     assert seen[:2] == [None, {"host": "a"}]
     assert {data["host"] for data in seen[2:-1]} == {"b"}
     assert seen[-1] == {"host": "c"}
+
+
+def test_a_state_that_a_handler_gave_up_on_is_not_the_former_one(start):
+    operator, seen = remembering_operator(keep_former=True)
+    cluster = start(operator)
+    for host in ("a", "rejected", "c"):
+        cluster.apply(shop(host=host))
+        cluster.advance(1)
+    assert seen == [None, {"host": "a"}, {"host": "a"}]
+
+
+def test_reverting_a_failed_update_calls_the_update_handlers(start):
+    operator = Operator("shops", CONFIGMAPS, label_selector=SELECTOR)
+    hosts = []
+
+    @operator.on_update
+    async def move(it):
+        hosts.append(it.obj["data"]["host"])
+        if hosts[-1] == "failing":
+            raise KeyError("host")
+
+    cluster = start(operator)
+    for host in ("a", "failing", "a"):
+        cluster.apply(shop(host=host))
+        cluster.advance(1)
+    cluster.advance(600)
+    assert hosts[-2:] == ["failing", "a"]
+    assert reported(cluster) == []
+
+
+def test_a_status_that_cannot_be_written_is_reported(start):
+    operator = Operator("shops", CONFIGMAPS, label_selector=SELECTOR)
+
+    @operator.on_create
+    async def create(it):
+        it.status["hosts"] = {"a", "b"}
+
+    cluster = start(operator)
+    cluster.apply(shop())
+    ((_, message),) = reported(cluster)
+    assert message.startswith("controllers/shops status raised TypeError")
+    assert warnings(cluster, "HandlerFailed")[0].startswith("shops: status: ")
+
+
+def test_a_handler_that_ignores_its_timeout_is_reported_and_not_called_again(start):
+    operator = Operator("shops", CONFIGMAPS, label_selector=SELECTOR, timeout_seconds=5)
+    calls = []
+
+    @operator.on_create
+    async def create(it):
+        calls.append(name_of(it))
+        with suppress(asyncio.CancelledError):
+            await it.context.clock.sleep(600)
+        await it.context.clock.sleep(600)
+
+    cluster = start(operator)
+    cluster.apply(shop())
+    cluster.advance(60)
+    assert warnings(cluster, "HandlerSlow") == ["shops: create: has been running for more than 30 s"]
+    assert calls == ["shop"]
+    cluster.delete("configmaps", "shop")
+    cluster.advance(600)
 
 
 def test_a_copy_of_an_object_has_no_former_state(start):
@@ -315,7 +380,7 @@ def test_the_former_state_needs_its_option(start):
 def test_a_state_that_does_not_match_its_digest_is_unknown(state):
     obj = core("ConfigMap", "shop", {"uid": "1"}, data={"host": "a"})
     assert marks.former_of(obj, marks.with_copy(obj))["data"] == {"host": "a"}
-    assert marks.former_of(obj, f"{marks.digest_of(obj)}\n{state}") is None
+    assert marks.former_of(obj, f"\n{marks.digest_of(obj)}\n{state}") is None
 
 
 @pytest.mark.parametrize(

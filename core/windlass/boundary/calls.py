@@ -145,7 +145,8 @@ class Call:
         if self._slow_timer is not None:
             self._slow_timer.cancel()
         overdue = self.boundary.failures.end_overdue(self)
-        if overdue and isinstance(error, asyncio.CancelledError):  # the caller has given up, so it stays a failure
+        is_given_up = overdue and isinstance(error, asyncio.CancelledError)
+        if is_given_up and not self._has_failed:
             self.boundary.failures.add(self.name, self.subject, f"{self.name} was cancelled because it did not return")
         if not isinstance(error, GeneratorExit):  # the garbage collector closes a coroutine in any context
             CURRENT_CALL.reset(self._token)
@@ -163,10 +164,18 @@ class Call:
         """Record an exception of the plugin, and return the one to raise instead."""
         cause = original(error)
         if isinstance(cause, BlockedError):
-            self.boundary.failures.pause(self.name, self.subject)
             return self.fail(str(cause), error)
         text = describe(cause) if self._errors.shows_text else type(cause).__name__
         return self.fail(f"raised {text}", error)
+
+    def note_interrupted(self, problem: str) -> None:
+        """Pause a call that has blocked the event loop. It runs in a signal handler, so it must take no lock.
+
+        That cannot wait for the exception: a manager has lost its Lease by now, and cancels the call first.
+        """
+        self._has_failed = True
+        self.boundary.failures.add(self.name, self.subject, f"{self.name} {problem}")
+        self.boundary.failures.pause(self.name, self.subject)
 
     def raised_in_task(self, error: BaseException) -> Exception:
         """Like `raised`, for a task that the call has created. One that outlives the call is a failure of its own."""

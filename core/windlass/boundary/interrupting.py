@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from types import FrameType
 
 from windlass.aio.escapes import BlockedError
+from windlass.boundary.calls import CURRENT_CALL
 
 SIGNAL = signal.SIGVTALRM
 """Test runners and profilers use the other timers' signals."""
@@ -44,7 +45,11 @@ class Interrupter:
             module = str(frame.f_globals.get("__name__", ""))
             if self._owner_of(module):
                 place = f"{module}:{frame.f_lineno}"
-                raise BlockedError(f"blocked the process for {self._seconds:g} s, and was interrupted at {place}")
+                problem = f"blocked the process for {self._seconds:g} s, and was interrupted at {place}"
+                call = CURRENT_CALL.get()
+                if call is not None:
+                    call.note_interrupted(problem)
+                raise BlockedError(problem)
             if module.startswith("windlass"):
                 return
             frame = frame.f_back

@@ -213,6 +213,27 @@ def test_blocking_code_is_interrupted_and_then_not_called_for_that_subject():
         assert call.subject == "good"
 
 
+async def test_an_interrupted_call_is_paused_although_its_caller_is_cancelled_first():
+    boundary = Boundary("p")
+    interrupter = Interrupter(lambda module: "p" if module == __name__ else "", 0.05)
+
+    async def block():
+        caller.cancel()
+        with suppress(BlockedError), interrupter.watching():
+            threading.Event().wait()
+
+    async def call():
+        with boundary.guard("handle", subject="bad") as running:
+            running.report_slow()
+            await in_own_task(block)
+
+    caller = asyncio.create_task(call())
+    await asyncio.wait({caller})
+    assert caller.cancelled()
+    assert boundary.failures.is_paused("handle", "bad")
+    assert messages(boundary)[0].startswith("handle blocked the process for 0.05 s")
+
+
 def test_windlass_itself_is_not_interrupted():
     own = {"__name__": "windlass.store", "sys": sys}
     exec("def frame(): return sys._getframe()", own)

@@ -113,6 +113,16 @@ def warn_about_findings(reports: Sequence[Obj]) -> None:
         click.echo(f"warning: {_one_line(finding.describe())}", err=True)
 
 
+def failed_in(reports: Sequence[Obj], name: str) -> list[str]:
+    """Return the processes in which a plugin has the state `failed`."""
+    return [
+        _one_line(f"{report['spec']['process']} {report['spec']['instance']}")
+        for report in reports
+        for plugin in report["spec"].get("plugins") or ()
+        if plugin["name"] == name and plugin["state"] == "failed"
+    ]
+
+
 def failure_rows(reports: Sequence[Obj], name: str) -> Iterator[tuple[str, str, str]]:
     """Yield the process, the time and the description of each failure of one plugin."""
     for report in reports:

@@ -42,6 +42,7 @@ from windlass.plugin.loading.in_use import read_in_use
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import OWN_DISTRIBUTION, PluginState
 from windlass.plugin.loading.trials import find_driver_mistakes, find_route_mistakes, with_option_checks
+from windlass.plugin.reports.comparing import shortened
 from windlass.store.interface import Store
 from windlass.version import is_core_alone, needs_full_install
 
@@ -192,7 +193,11 @@ def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, n
         ("On the cluster", status.get("cluster", {}).get("summary", "-")),
     ):
         click.echo(f"{key + ':':<20}{value}")
-    failures = list(running_plugins.failure_rows(running_plugins.read_reports(data_dir, kubeconfig), name))
+    reports = running_plugins.read_reports(data_dir, kubeconfig)
+    failed = running_plugins.failed_in(reports, name)
+    if failed:
+        click.echo(f"{'Failed in:':<20}{shortened(failed)}")
+    failures = list(running_plugins.failure_rows(reports, name))
     if failures:
         click.echo()
         _show([("PROCESS", "SINCE", "FAILURE"), *failures])

@@ -93,3 +93,17 @@ def test_the_reports_have_the_failure(cluster):
     assert {row[2] for row in failure_rows(cluster.list("pluginreports"), "options")} == {FAILURE}
     listed = run_windlass(["plugins", "list", "--kubeconfig", cluster.kubeconfig])
     assert f"warning: plugin options: had an error ({FAILURE})" in listed.stderr
+
+
+def test_plugins_info_names_the_processes_in_which_a_plugin_has_failed(monkeypatch):
+    failure = {"call": "run", "message": "run raised KeyError", "since": "2026-01-01T00:00:00Z"}
+    plugin = {"name": "windlass-kinds", "state": "failed", "reason": "blocked the event loop", "failures": [failure]}
+    report = {"spec": {"process": "manager", "instance": "first:10257", "plugins": [plugin]}}
+    monkeypatch.setattr("windlass.cli.running_plugins.read_reports", lambda *_: [report])
+    assert run_windlass("plugins info windlass-kinds").stdout.splitlines()[-5:] == [
+        "Failed in:          manager first:10257",
+        "",
+        "PROCESS              SINCE                 FAILURE",
+        "manager first:10257  -                     blocked the event loop",
+        "manager first:10257  2026-01-01T00:00:00Z  run raised KeyError",
+    ]

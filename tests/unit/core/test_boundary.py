@@ -187,6 +187,14 @@ async def test_a_slow_call_is_reported_until_it_returns():
     assert SLOW_CALLS.labels("slow", "mount")._value.get() == 1
 
 
+async def test_a_denial_within_the_timeout_passes():
+    async def deny():
+        raise ForbiddenError("denied")
+
+    with pytest.raises(ForbiddenError), Boundary("p").guard("admit") as call:
+        await call.within(60, deny())
+
+
 async def test_a_call_that_ignores_its_timeout_still_fails():
     async def stubborn():
         try:

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.workloads import core, service, workload
 from windlass import hookimpl
-from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, SECRETS, SERVICES
+from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, NAMESPACES, SECRETS, SERVICES
 from windlass.errors import NotFoundError
 from windlass.operators import Operator, PermanentError, marks, owning
 
@@ -133,6 +133,25 @@ def test_an_object_that_appears_during_the_call_is_not_adopted(start, monkeypatc
     secret = cluster.get("secrets", "shop")
     assert secret["data"] == data
     assert not secret["metadata"].get("ownerReferences")
+
+
+def test_an_object_without_a_namespace_that_appears_during_the_call_is_not_adopted(start, monkeypatch):
+    async def create_first(client, *arguments):
+        await client.create(NAMESPACES, core("Namespace", "stock", {"labels": {"team": "a"}}))
+        return await create(client, *arguments)
+
+    create = owning._create
+    monkeypatch.setattr(owning, "_create", create_first)
+    operator = Operator("shops", NAMESPACES, label_selector=SELECTOR)
+
+    @operator.on_create
+    async def add_stock(it):
+        await it.own(NAMESPACES, core("Namespace", "stock"))
+
+    cluster = start(operator)
+    cluster.apply(core("Namespace", "shop", {"labels": {SELECTOR: "yes"}}))
+    cluster.advance(5)
+    assert not cluster.get("namespaces", "stock")["metadata"].get("ownerReferences")
 
 
 def test_a_delete_handler_does_not_run_for_an_object_that_is_gone(start):

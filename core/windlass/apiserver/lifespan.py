@@ -91,6 +91,7 @@ class Lifespan:
         The wait is limited, because a server without a store must still report that it is not ready.
         """
         self._on_startup()
+        self._watching.enter_context(watched_loop(self._plugins))  # before a plugin's controller can block the loop
         self._opening.status.is_opening = True
         self._running.append(asyncio.create_task(self._run()))
         synced = asyncio.ensure_future(self._cache.wait_synced())
@@ -98,7 +99,6 @@ class Lifespan:
         synced.cancel()
         startup = self._plugins.start(PROCESS, lambda: self._server.client)
         self._running.append(asyncio.create_task(self._once_synced(startup.run)))
-        self._watching.enter_context(watched_loop(self._plugins))
 
     async def process_shutdown(self, _scope: Mapping[str, Any], _event: Mapping[str, Any]) -> None:
         """Stop the background tasks and close the store."""

@@ -88,6 +88,7 @@ class Cell:
         await eventually(lambda: self.calls)
         if self.misbehaviour not in unless:
             await eventually(lambda: PLUGIN in self.report())
+        assert "raised Failed" not in self.report()  # pytest's timeout has ended the call, and was contained too
         self.was_checked = True
 
     def report(self):

@@ -123,8 +123,14 @@ def named_failure(subject: str) -> Iterator[None]:
     """Turn a plugin's unexpected exception into a PluginError."""
     try:
         yield
-    except WindlassError:
-        raise
+    except WindlassError as error:
+        from windlass.aio.escapes import describe  # noqa: PLC0415 - `apply` imports this module for every file
+        from windlass.boundary.calls import PluginCallError  # noqa: PLC0415
+
+        if not isinstance(error, PluginCallError):
+            raise
+        cause = describe(error.__cause__) if error.__cause__ else str(error)
+        raise PluginError(f"{subject} failed: {cause}") from error
     except Exception as error:
         origin = "".join(f" ({note})" for note in getattr(error, "__notes__", ()))
         raise PluginError(f"{subject} failed: {type(error).__name__}: {error}{origin}") from error

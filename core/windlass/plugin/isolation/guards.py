@@ -51,13 +51,14 @@ def _metrics_source(source: Any, calls: PluginCalls, name: str) -> Any:
 
 
 _IN_STORES = Errors(expected=RESPONSES, unchanged=(OSError,), shows_text=False)
+_IN_FORMATS = Errors(expected=RESPONSES)
 _FOR_FILES = Errors(expected=RESPONSES, raised=PluginError)
 _BY_SPEC: Mapping[Callable[[], object], Guard] = {
     hookspecs.register_stores: partial(_driver, "windlass.store.interface:Store", _IN_STORES),
     hookspecs.register_authenticators: _wrapped_in(NamedAuthenticator),
     hookspecs.register_authorizers: _wrapped_in(NamedAuthorizer),
     hookspecs.register_admission_plugins: _wrapped_in(GuardedAdmission),
-    hookspecs.register_manifest_formats: partial(_driver, "windlass.plugin.formats:ManifestFormat", _FOR_FILES),
+    hookspecs.register_manifest_formats: partial(_driver, "windlass.plugin.formats:ManifestFormat", _IN_FORMATS),
     hookspecs.register_trace_formats: partial(_driver, "windlass.plugin.traces:TraceFormat", _FOR_FILES),
     hookspecs.register_schedulers: guarded_factory,
     hookspecs.register_scheduler_plugins: _wrapped_in(GuardedMethods),

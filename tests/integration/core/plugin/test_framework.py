@@ -12,6 +12,7 @@ from contextlib import nullcontext, suppress
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 from tests.support.fresh import Fresh
 from tests.support.manual import FILE, Shell, enter, sections
@@ -85,7 +86,8 @@ def core(tmp_path_factory, build_wheels):
     source = tmp_path_factory.mktemp("source") / "core"
     shutil.copytree(ROOT / "core", source, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info", "build"))
     declared = tomllib.loads((source / "pyproject.toml").read_text())["project"]["dependencies"]
-    assert len(declared) <= MAX_DEPENDENCIES
+    libraries = {Requirement(line).name for line in declared}  # one has a second line for a platform
+    assert len(libraries) <= MAX_DEPENDENCIES
     fresh = Fresh(tmp_path_factory.mktemp("core"), declared)
     fresh.pip("install", "--no-index", *build_wheels(source))
     return fresh

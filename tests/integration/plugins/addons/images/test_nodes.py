@@ -10,6 +10,7 @@ import pytest_asyncio
 from tests.support.containerd import running_containerd, started_driver
 from tests.support.pushed import image_of
 from windlass import NodeContext, RuntimeDriverError
+from windlass.boundary.calls import Boundary
 from windlass.plugin.interfaces.pulls import ImageRequest
 from windlass.testing.conformance.images import ImageProviderConformance
 from windlass.testing.conformance.runtime_subject import RuntimeSubject
@@ -127,7 +128,7 @@ async def test_another_namespace_cannot_use_the_cache(provider, image_request, t
     with pytest.raises(RuntimeDriverError, match="digest mismatch"):
         await provide(provider, thief, forged)
 
-    providers = ImageProviders([Extension("image_providers/pushed", provider, None)])
+    providers = ImageProviders([Extension("image_providers/pushed", provider, Boundary("images", is_built_in=True))])
     image_id = (await image_request.runtime.image_status(name)).id
     spellings = (
         image_id,

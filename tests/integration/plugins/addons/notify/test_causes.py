@@ -227,7 +227,8 @@ def test_a_target_that_is_down_is_retried_in_order_and_delays_no_other(notified)
     cluster.advance(10)
     notified.errors = {}
     assert list(notified.after(60, "down")) == titles
-    assert (why(cluster), notified.after(0), notified.pings) == ([], {}, 3)
+    assert [problem["reason"] for problem in why(cluster)] == ["PluginFailed"]  # the crash that `change_leader` causes
+    assert (notified.after(0), notified.pings) == ({}, 3)
 
 
 def run_job(name, namespace, exit_code=0, marker="directory"):

@@ -25,7 +25,10 @@ def result_problem(method: Callable[..., Any], result: Any) -> str:
         return ""
     if type(result) is hint:
         return f"returned a {_name_of(hint)} with a field of the wrong type"
-    return f"returned {type(result).__name__}, not {_name_of(hint)}"
+    wanted = _name_of(hint)
+    if dataclasses.is_dataclass(hint):
+        wanted = f"an {wanted}" if wanted[0] in "AEIOU" else f"a {wanted}"
+    return f"returned {type(result).__name__}, not {wanted}"
 
 
 def item_problem(method: Callable[..., Any] | None, item: Any) -> str:

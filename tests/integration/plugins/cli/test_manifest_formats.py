@@ -133,7 +133,7 @@ def test_a_file_that_two_formats_claim_names_both_and_the_advice_works():
         ("def claims", "raise KeyError('x')", "KeyError: 'x'"),
         ("def files_in", "return None", "TypeError"),
         ("async def convert", "raise SystemExit(3)", "SystemExit: 3"),
-        ("async def convert", "return []", "returned list, not Conversion"),
+        ("async def convert", "return []", "returned list, not a Conversion"),
         ("async def convert", "return Conversion([{'kind': object()}])", "cannot represent"),
     ],
 )

@@ -144,12 +144,13 @@ def test_the_previous_agent_works_under_the_new_manager(cluster, previous):
     assert "forbidden" not in (cluster.data_dir / "logs/hostagent.log").read_text().lower()
 
 
-def test_a_pod_with_a_new_field_waits_for_the_new_agent(cluster):
+def test_the_previous_agent_obeys_the_newest_field_of_a_pod(cluster):
     pod = pod_manifest("named", image="host", container={"command": ["busybox", "hostname"]}, restartPolicy="Never")
     pod["metadata"]["namespace"] = "kube-public"
     pod["spec"]["hostnameOverride"] = "other"
     cluster.kubectl("create", "-f", "-", input=json.dumps(pod))
-    cluster.kubectl("wait", "--for=condition=PodScheduled=False", f"--timeout={SECONDS}s", *NAMED)
+    cluster.kubectl("wait", "--for=jsonpath={.status.phase}=Succeeded", f"--timeout={SECONDS}s", *NAMED)
+    assert cluster.kubectl("logs", *NAMED) == "other\n"
 
 
 def test_the_new_agent_adopts_every_container(cluster, previous):
@@ -159,8 +160,7 @@ def test_the_new_agent_adopts_every_container(cluster, previous):
     cluster.check_workloads_are_undisturbed()
 
 
-def test_the_new_agent_obeys_the_new_field(cluster):
-    cluster.kubectl("wait", "--for=jsonpath={.status.phase}=Succeeded", f"--timeout={SECONDS}s", *NAMED)
+def test_the_new_agent_serves_the_log_of_that_finished_pod(cluster):
     assert cluster.kubectl("logs", *NAMED) == "other\n"
 
 

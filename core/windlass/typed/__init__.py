@@ -42,7 +42,7 @@ def mutable_copy(obj: ObjView) -> Obj:
 def generate_types(*kinds: "KindDefinition | type[marshmallow.Schema]") -> str:
     """Return the source of a module with the types of a plugin's kinds, as `python -m windlass.typed` writes it.
 
-    Each type is named after its schema. Only a `KindDefinition` tells whether the objects always have a namespace.
+    Each type is named after its schema. Only a `KindDefinition` states whether the objects always have a namespace.
     """
     from windlass.typed.generating import plugin_module  # noqa: PLC0415 - it imports marshmallow
 

@@ -34,6 +34,7 @@ from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_P
 from windlass_cluster.api_address.setting import wait_for_address
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.options import check_cidrs, node_name_option, runtime_option
+from windlass_cluster.commands.secret_files import read_secret_file
 from windlass_cluster.commands.starting import describe_readiness, supervised, supervision_options
 from windlass_cluster.commands.up import start
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
@@ -74,7 +75,14 @@ OTHERWISE_RECORDED = frozenset({"cluster_cidrs", "pod_cidr"})
 
 @click.command()
 @click.argument("server")
-@click.option("--token", required=True, help="Bootstrap token, as printed by `windlass token create`.")
+@click.option("--token", default="", help="Bootstrap token, as printed by `windlass token create`.")
+@click.option(
+    "--token-file",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    callback=read_secret_file,
+    help="File that contains the token. Use it instead of --token, which other users can see in the list of processes.",
+)
 @click.option(
     "--ca-cert-hash",
     required=True,
@@ -113,6 +121,13 @@ OTHERWISE_RECORDED = frozenset({"cluster_cidrs", "pod_cidr"})
     show_envvar=True,
     help="For --control-plane: the key that `windlass token create --control-plane` printed.",
 )
+@click.option(
+    "--certificate-key-file",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    callback=read_secret_file,
+    help="File that contains that key. Use it instead of --certificate-key.",
+)
 @data_dir_option
 @config_option
 @supervision_options
@@ -124,8 +139,12 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
     again gives a node a new certificate and its current address, and keeps its pods and volumes. That includes a
     control plane that was removed. On a worker, --control-plane promotes it.
     """
-    joining = Joining(_choose_server(server_url(given["server"]), data_dir), given["token"], given["ca_cert_hash"])
-    if given["control_plane"] != bool(given["certificate_key"]):
+    token = _choose_secret(context, "token")
+    if not token:
+        raise click.UsageError("Missing option '--token' or '--token-file'.")
+    certificate_key = _choose_secret(context, "certificate_key")
+    joining = Joining(_choose_server(server_url(given["server"]), data_dir), token, given["ca_cert_hash"])
+    if given["control_plane"] != bool(certificate_key):
         raise click.UsageError(
             "--control-plane and --certificate-key go together; see `windlass token create --control-plane`"
         )
@@ -158,7 +177,7 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         if known is not None:
             _prepare_return(joining, known, cluster, data_dir, processes, as_control_plane=given["control_plane"])
         if given["control_plane"]:
-            known, cluster = _prepare_control_plane(joining, given["certificate_key"], cluster, data_dir, drivers)
+            known, cluster = _prepare_control_plane(joining, certificate_key, cluster, data_dir, drivers)
             _keep_inherited(data_dir, sections)
             start(known, cluster, data_dir, processes, drivers, joining.server)
             wait_for_address(cluster, data_dir)
@@ -168,6 +187,15 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         state = describe_readiness(cluster, data_dir)
         click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is {state}, runtime {cluster.runtime}")
         report_degradations(cluster, data_dir)
+
+
+def _choose_secret(context: click.Context, name: str) -> str:
+    """Return the value of an option, or the contents of its `-file` variant, which overrides the environment."""
+    from_file: str = context.params[f"{name}_file"]
+    if from_file and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+        option = "--" + name.replace("_", "-")
+        raise click.UsageError(f"{option} cannot be combined with {option}-file")
+    return from_file or str(context.params[name])
 
 
 def _choose_server(server: str, data_dir: DataDir) -> str:

@@ -22,11 +22,6 @@ RACE = re.compile(
     r"|stateful_set.* pods .* already exists"
 )
 """A controller that loses a race with another writer logs one of these and retries, on Kubernetes too."""
-RESERVED_GROUP = re.compile(
-    r"reflector.* may use cluster\.windlass\.dev, and no role can grant that"
-    r'|"Unable to sync caches".* controller="garbage collector"|waiting for dependency graph builder sync'
-)
-"""The garbage collector may not list that group, and starts without it. Any other failed list still counts."""
 
 
 def workload(kind, name, replicas, image="app:1", **more):
@@ -69,7 +64,7 @@ class Cluster(InProcessCluster):
     def errors(self):
         lines = [line for log in self.kubeconfig.parent.glob("*.log") for line in log.read_text().splitlines()]
         errors = [line for line in lines if re.match(r"[EF]\d{4} |panic:", line)]
-        return [line for line in errors if not RACE.search(line) and not RESERVED_GROUP.search(line)]
+        return [line for line in errors if not RACE.search(line)]
 
 
 @pytest.fixture(scope="module")

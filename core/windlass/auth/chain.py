@@ -16,7 +16,9 @@ from windlass.plugin.interfaces.authn import (
 ADMIN_GROUP = "system:masters"
 ACCOUNT_PREFIX = "system:serviceaccount:"
 MACHINES_GROUP = "cluster.windlass.dev"
-"""Its objects run code as root on every machine, so no authorizer is asked about them, and no role can grant access."""
+"""Its objects run code as root on every machine, so no authorizer is asked about writes, and no role can grant them."""
+_READS = ("get", "list", "watch")
+_REPORTS = "machinereports"
 
 
 class AuthorizerChain:
@@ -35,7 +37,29 @@ class AuthorizerChain:
         While roles may be missing from the cache, raises 503 instead of denying: clients retry a 503, but not a 403.
         """
         if attributes.group == MACHINES_GROUP:
-            return _decide_on_machines(attributes)
+            return self._decide_on_machines(attributes)
+        return self._ask(attributes)
+
+    def _decide_on_machines(self, attributes: Attributes) -> Decision:
+        """Reserve writes. Reads follow the roles, because tools such as Argo CD list every advertised kind."""
+        if _operates_machines(attributes):
+            return Decision(True)
+        if attributes.verb not in _READS or attributes.subresource:
+            reason = f"only the group {ADMIN_GROUP} may change {MACHINES_GROUP}, and no role can grant that"
+            return Decision(False, reason)
+        decision = self._ask(attributes)
+        if not decision.allowed or attributes.resource == _REPORTS:
+            return decision
+        # The plugins' configuration and files may contain credentials, which a role without Secrets must not reveal.
+        secrets = Attributes(attributes.user, attributes.verb, "", "v1", "secrets", namespace="kube-system")
+        if self._ask(secrets).allowed:
+            return decision
+        reason = (
+            f"they may contain credentials, so the role must also allow {attributes.verb} on Secrets in kube-system"
+        )
+        return Decision(False, reason)
+
+    def _ask(self, attributes: Attributes) -> Decision:
         reasons = []
         allowed: bool | None = None
         for authorizer in self._authorizers:
@@ -66,16 +90,14 @@ class AuthorizerChain:
         )
 
 
-def _decide_on_machines(attributes: Attributes) -> Decision:
-    """Allow administrators everything, and a node to read what it installs and to write its own report."""
+def _operates_machines(attributes: Attributes) -> bool:
+    """Return whether the user is an administrator, or a node that reads what it installs or writes its own report."""
     user = attributes.user
     is_node = "system:nodes" in user.groups and user.name.startswith("system:node:") and not attributes.subresource
-    verbs_of_node = {"machinerollouts": ("get", "list", "watch"), "filechunks": ("get",)}
+    verbs_of_node = {"machinerollouts": _READS, "filechunks": ("get",)}
     if attributes.name and user.name == f"system:node:{attributes.name}":
-        verbs_of_node["machinereports"] = ("get", "create", "update")
-    if ADMIN_GROUP in user.groups or (is_node and attributes.verb in verbs_of_node.get(attributes.resource, ())):
-        return Decision(True)
-    return Decision(False, f"only the group {ADMIN_GROUP} may use {MACHINES_GROUP}, and no role can grant that")
+        verbs_of_node[_REPORTS] = ("get", "create", "update")
+    return ADMIN_GROUP in user.groups or (is_node and attributes.verb in verbs_of_node.get(attributes.resource, ()))
 
 
 def _name_of(authorizer: Authorizer) -> str:

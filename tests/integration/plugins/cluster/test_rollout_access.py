@@ -1,4 +1,4 @@
-"""Only system:masters may use the objects of rollouts, whatever RBAC grants and whichever plugin serves them."""
+"""Only system:masters may write the objects of rollouts, whatever RBAC grants and whichever plugin serves them."""
 
 from contextlib import asynccontextmanager
 
@@ -55,7 +55,7 @@ async def test_no_role_grants_access_and_a_node_writes_only_its_report(tmp_path)
         await Rollouts(admin).start(Change(), [], after=Rollout())
         stored = await node.get(wire.ROLLOUTS, wire.NAME)
         assert await is_allowed(node.update(wire.REPORTS, wire.report_object(Report("one"))))
-        assert not await is_allowed(alice.list(wire.ROLLOUTS))
+        assert await is_allowed(alice.list(wire.ROLLOUTS))
         for user in (alice, node):
             assert not await is_allowed(user.update(wire.ROLLOUTS, stored))
             assert not await is_allowed(user.update(wire.ROLLOUTS, stored, subresource="status"))

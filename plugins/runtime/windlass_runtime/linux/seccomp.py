@@ -39,7 +39,10 @@ ARCHITECTURES = {
 }
 NEW_NAMESPACES = 0x7E020000
 """All CLONE_NEW* flags of clone, unshare and setns."""
+AF_ALG = 38
 AF_VSOCK = 40
+AF_MCTP = 45
+"""The last socket family that is allowed."""
 PERSONALITIES = (0, 8, 0x20000, 0x20008, 0xFFFFFFFF)
 DENIED: Mapping[str, tuple[str, ...]] = {
     "": (
@@ -136,12 +139,28 @@ def _default_rules(capabilities: frozenset[str]) -> tuple[dict[int, int], dict[i
             plain.update({table[name]: action for name in names if name in table})
     if "SYS_ADMIN" not in capabilities:
         without = [Condition(0, "masked_eq", NEW_NAMESPACES, 0)]
-        conditional[table["clone"]] = [(without, ALLOW), ((), ERRNO | EPERM)]
+        flags = [1 << bit for bit in range(32) if NEW_NAMESPACES & 1 << bit]
+        denied: Cases = [([Condition(0, "masked_eq", flag, flag)], ERRNO | EPERM) for flag in flags]
+        conditional[table["clone"]] = [(without, ALLOW), *denied]
         plain[table["clone3"]] = ERRNO | ENOSYS  # a filter cannot read its flags, which are behind a pointer
-    conditional[table["socket"]] = [([Condition(0, "ne", AF_VSOCK)], ALLOW), ((), ERRNO | EPERM)]
+    conditional[table["socket"]] = _socket_cases()
     allowed = [([Condition(0, "eq", value)], ALLOW) for value in PERSONALITIES]
     conditional[table["personality"]] = [*allowed, ((), ERRNO | EPERM)]
     return plain, conditional
+
+
+def _socket_cases() -> Cases:
+    """Allow all families but the kernel's cryptography and the hypervisor's channel.
+
+    No allowed range is open at the top: a filter compares 64 bits, but the kernel ignores the upper 32. Each case has
+    one condition, because runc treats several conditions on one argument as alternatives.
+    """
+    cases: Cases = [([Condition(0, "lt", AF_ALG)], ALLOW)]
+    for family in range(AF_ALG, AF_MCTP + 1):
+        action = ERRNO | EPERM if family in (AF_ALG, AF_VSOCK) else ALLOW
+        cases.append(([Condition(0, "eq", family)], action))
+    cases.append(([Condition(0, "gt", AF_MCTP)], ERRNO | EPERM))
+    return cases
 
 
 def _action(name: str, errno: int) -> int:
@@ -231,21 +250,28 @@ def oci_profile(profile: str, capabilities: frozenset[str]) -> dict[str, Any] | 
 
 
 def _default_oci_profile(capabilities: frozenset[str]) -> dict[str, Any]:
-    """Return the rules of `default_program` as an allow list. Calls that are newer than the table fail with EPERM."""
+    """Return the rules of `default_program`.
+
+    The format has no rule for "all other arguments", so a personality that is not allowed fails with ENOSYS.
+    """
     plain, conditional = _default_rules(capabilities)
     names = {number: name for name, number in numbers().items()}
-    allowed = [names[number] for number, action in plain.items() if action == ALLOW and number not in conditional]
-    absent = [names[number] for number, action in plain.items() if action == ERRNO | ENOSYS]
-    rules: list[dict[str, Any]] = [
-        {"names": allowed, "action": "SCMP_ACT_ALLOW"},
-        {"names": absent, "action": "SCMP_ACT_ERRNO", "errnoRet": ENOSYS},
-    ]
+    rules = []
+    for wanted in (ALLOW, ERRNO | EPERM):
+        calls = [names[number] for number, action in plain.items() if action == wanted and number not in conditional]
+        rules.append({"names": calls, **_oci_action(wanted)})
     for number, cases in conditional.items():
         for conditions, action in cases:
-            if action == ALLOW:
+            if conditions:
                 arguments = [_oci_argument(condition) for condition in conditions]
-                rules.append({"names": [names[number]], "action": "SCMP_ACT_ALLOW", "args": arguments})
-    return {"defaultAction": "SCMP_ACT_ERRNO", "syscalls": rules}
+                rules.append({"names": [names[number]], **_oci_action(action), "args": arguments})
+    return {"defaultAction": "SCMP_ACT_ERRNO", "defaultErrnoRet": ENOSYS, "syscalls": rules}
+
+
+def _oci_action(action: int) -> dict[str, Any]:
+    if action == ALLOW:
+        return {"action": "SCMP_ACT_ALLOW"}
+    return {"action": "SCMP_ACT_ERRNO", "errnoRet": action & ~ERRNO}
 
 
 def _oci_argument(condition: Condition) -> dict[str, Any]:

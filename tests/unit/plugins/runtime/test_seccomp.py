@@ -85,9 +85,43 @@ def test_new_namespaces_are_denied_by_their_flags(default):
     assert answer(default, CALLS["clone3"]) == ERRNO | ENOSYS, "so that libraries fall back to clone"
 
 
-def test_sockets_but_not_to_the_hypervisor(default):
-    assert answer(default, CALLS["socket"], 2) == ALLOW
-    assert answer(default, CALLS["socket"], 40) == ERRNO | EPERM
+@pytest.fixture(params=["x86_64", "aarch64"])
+def machine(request, monkeypatch):
+    monkeypatch.setattr(seccomp.platform, "machine", lambda: request.param)
+    seccomp.numbers.cache_clear()
+    yield request.param
+    seccomp.numbers.cache_clear()
+
+
+@pytest.fixture(params=["process", "oci"])
+def result_of(request, machine):
+    """Return what the default profile does with a call, in each of its two forms."""
+    if request.param == "oci":
+        program = compile_profile(seccomp.oci_profile("runtime/default", DEFAULT), DEFAULT)
+    else:
+        program = default_program.__wrapped__(DEFAULT)
+    architecture = seccomp.ARCHITECTURES[machine][0]
+    return lambda call, *arguments: answer(
+        program, seccomp.numbers().get(call, call), *arguments, architecture=architecture
+    )
+
+
+def test_sockets_but_not_to_the_kernels_cryptography_or_the_hypervisor(result_of):
+    denied = [family for family in range(48) if result_of("socket", family) != ALLOW]
+    assert denied == [38, 40, 46, 47]
+    for family in denied:
+        assert result_of("socket", family) == ERRNO | EPERM
+        assert result_of("socket", family | 1 << 32) == ERRNO | EPERM, "the kernel ignores the upper half"
+
+
+def test_newer_calls_are_absent_and_denied_calls_are_not_permitted(result_of):
+    for call in (max(seccomp.numbers().values()) + 1, 9999, "clone3", "io_uring_setup"):
+        assert result_of(call) == ERRNO | ENOSYS
+    for call in ("mount", "keyctl", "unshare"):
+        assert result_of(call) == ERRNO | EPERM
+    for bit in range(32):
+        assert result_of("clone", 1 << bit) == (ERRNO | EPERM if seccomp.NEW_NAMESPACES & 1 << bit else ALLOW)
+    assert result_of("read") == ALLOW
 
 
 def test_personalities(default):

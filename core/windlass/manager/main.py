@@ -5,11 +5,12 @@ import os
 import socket
 import ssl
 import uuid
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from windlass.aio import first, heartbeat, stop_signal
 from windlass.aio.loops import new_event_loop
@@ -45,7 +46,10 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ManagerOptions:
-    """The command-line options. If `controllers` is None, all of them run."""
+    """The command-line options. If `controllers` is None, all of them run.
+
+    `controller_settings` is for the test kit. It overrides keys of the configuration, by controller.
+    """
 
     kubeconfig: Path
     config: Path | None = None
@@ -60,6 +64,7 @@ class ManagerOptions:
     secure_address: str = ""
     tls_cert: Path | None = None
     tls_key: Path | None = None
+    controller_settings: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
 
 def build_manager(
@@ -85,13 +90,15 @@ def build_manager(
         )
     metrics_sources = plugins.build_all(hookspecs.register_metrics_sources, {"client": client, "clock": clock})
     plugins.check_required()
+    sections = {owned.value.name: plugins.section(owned.owner) for owned in controllers}
+    settings = options.controller_settings
     return Manager(
         client,
         clock,
         ManagerConfig(
             identity,
             options.controllers,
-            controller_config={owned.value.name: plugins.section(owned.owner) for owned in controllers},
+            controller_config={name: {**section, **settings.get(name, {})} for name, section in sections.items()},
             timing=options.timing,
             root_ca=cluster_authority(options.kubeconfig),
             metrics_sources=metrics_sources,

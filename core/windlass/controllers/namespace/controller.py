@@ -1,8 +1,11 @@
 """Deletes the content of terminating namespaces, then finalizes them. It can be restarted at any point.
 
-A create that was admitted before the deletion may commit after the last pass. Kubernetes waits five seconds before it
-starts. This controller finalizes the namespace at once and sweeps it afterwards. Pending sweeps are lost when the
-process exits.
+`kubectl delete -f` deletes in the file's order, and fails on an object that no longer exists. Install files start with
+their Namespace, so this controller waits five seconds, as Kubernetes does. It does not wait if the namespace has nothing
+that a file could list.
+
+A create that was admitted before the deletion may commit after the last pass, so a finalized namespace is swept
+afterwards. Pending sweeps are lost when the process exits.
 """
 
 import asyncio
@@ -17,7 +20,7 @@ from windlass.client import DiscoveredResource, KeyedLoop, ServedResources, own_
 from windlass.clock import rfc3339
 from windlass.controllers.batches import slow_start
 from windlass.controllers.keyed import KeyedController, delete_existing
-from windlass.controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
+from windlass.controllers.namespace.plan import DeletionPass, finalized, is_generated, needs_emptying, plan_status
 from windlass.errors import ApiError, MethodNotAllowedError, NotFoundError
 from windlass.logs import get_logger
 from windlass.objects import normal_status
@@ -28,6 +31,7 @@ CONCURRENCY = 16
 NAMESPACES_AT_ONCE = 8
 RESOURCES_AT_ONCE = 4
 """A pass takes some fifty requests. One after another, they fall minutes behind the deletions on a busy API server."""
+DELAY_SECONDS = 5.0
 AGAIN_SECONDS = 1.0
 MAX_AGAIN_SECONDS = 15.0
 SWEEP_SECONDS = (5, 65)
@@ -45,6 +49,9 @@ class NamespaceController(KeyedController):
         self._namespaces = context.informers.informer(NAMESPACES)
         self._served = ServedResources(context.client, context.informers, context.clock)
         self._rounds: dict[str, int] = {}
+        self._delay_seconds = float(context.config.get("delay_seconds", DELAY_SECONDS))
+        self._starts: dict[str, tuple[str, float]] = {}
+        """The uid of each terminating namespace, and the monotonic time at which emptying starts."""
         self.loop.feed(self._namespaces, own_key)
         self._sweeps = KeyedLoop("namespace-sweep", context.clock, workers=1)
         self._sweep_retries: dict[str, int] = {}
@@ -60,6 +67,7 @@ class NamespaceController(KeyedController):
         cached = self._namespaces.get("", name)
         if cached is None or not needs_emptying(cached):
             self._rounds.pop(name, None)
+            self._starts.pop(name, None)
             return None
         try:
             namespace = await self._client.get(NAMESPACES, name)
@@ -67,6 +75,9 @@ class NamespaceController(KeyedController):
             return None
         if not needs_emptying(namespace):
             return None
+        delay = await self._remaining_delay(name, namespace["metadata"]["uid"])
+        if delay > 0:
+            return delay
         found = await self._empty(name)
         namespace = await self._report(namespace, found)
         if found.is_empty:
@@ -78,6 +89,30 @@ class NamespaceController(KeyedController):
             return None
         self._rounds[name] = rounds = self._rounds.get(name, 0) + 1
         return min(MAX_AGAIN_SECONDS, AGAIN_SECONDS * rounds)
+
+    async def _remaining_delay(self, name: str, uid: str) -> float:
+        known_uid, start = self._starts.get(name, ("", 0.0))
+        if known_uid != uid:
+            start = self._clock.monotonic()
+            if self._delay_seconds and await self._has_declared_content(name):
+                start += self._delay_seconds
+            self._starts[name] = uid, start
+        return start - self._clock.monotonic()
+
+    async def _has_declared_content(self, name: str) -> bool:
+        """Return whether a namespace may have an object that a client is about to delete."""
+        discovery = await self._served.get()
+        for item in filter(_is_content, discovery.resources):
+            if item.resource.plural == "events":
+                continue
+            try:
+                page = await self._page(item.resource, name, "")
+            except ApiError:
+                return True  # the deletion pass reports it
+            has_more = (page.get("metadata") or {}).get("continue")
+            if has_more or not all(is_generated(item.resource.qualified, obj) for obj in page.get("items") or ()):
+                return True
+        return False
 
     async def sweep(self, key: str) -> float | None:
         """Delete objects created after a namespace was emptied.

@@ -39,6 +39,19 @@ def needs_emptying(namespace: Mapping[str, Any]) -> bool:
     return bool(namespace["metadata"].get("deletionTimestamp")) and FINALIZER in finalizers
 
 
+def is_generated(resource: str, obj: Mapping[str, Any]) -> bool:
+    """Return whether a controller created an object or its deletion has begun, so that no client is about to delete it."""
+    metadata = obj["metadata"]
+    if metadata.get("ownerReferences") or metadata.get("deletionTimestamp"):
+        return True
+    if resource == "endpoints":
+        return "endpoints.kubernetes.io/managed-by" in (metadata.get("labels") or {})
+    if resource == "serviceaccounts":
+        # `kubectl apply` annotates the default account if a file lists it.
+        return metadata["name"] == "default" and not metadata.get("annotations")
+    return (resource, metadata["name"]) == ("configmaps", "kube-root-ca.crt")
+
+
 def finalized(namespace: Mapping[str, Any]) -> Obj:
     """Return the namespace without our finalizer."""
     spec = namespace.get("spec") or {}

@@ -179,7 +179,10 @@ class ClusterParts:
 
     def _manager(self) -> list[Part]:
         options = ManagerOptions(
-            self._identities.kubeconfig, controllers=self._options.controllers, run_scheduler=self._options.scheduler
+            self._identities.kubeconfig,
+            controllers=self._options.controllers,
+            run_scheduler=self._options.scheduler,
+            controller_settings={"namespace": {"delay_seconds": 0}},  # each test that deletes one would wait
         )
         client = self._client_of("system:kube-controller-manager", "system:masters")
         manager = build_manager(options, client, self.plugins, self.clock)

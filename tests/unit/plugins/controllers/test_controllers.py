@@ -1,6 +1,7 @@
 """The controllers against the real API application in this process."""
 
 import asyncio
+from dataclasses import replace
 
 from windlass.apimachinery.meta import find_condition
 from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, EVENTS, NAMESPACES, NODES, PODS, REPLICASETS
@@ -247,20 +248,24 @@ async def test_absent_owners_are_verified_by_uid(cluster):
     assert not await cluster.is_gone(CONFIGMAPS, "kept")
 
 
+def without_delay(context):
+    return NamespaceController(replace(context, config={"delay_seconds": 0}))
+
+
 async def test_a_namespace_is_emptied_then_deleted(cluster):
     """C067: also when the controller is stopped in the middle."""
     await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "big"}})
     for number in range(1200):
         await cluster.client.create(CONFIGMAPS, config_map(f"c{number}", namespace="big"))
     await cluster.client.delete(NAMESPACES, "big")
-    cluster.run_controllers(NamespaceController)
+    cluster.run_controllers(without_delay)
 
     async def begun():
         return len(await cluster.items(CONFIGMAPS, "big")) < 1200
 
     await cluster.eventually(begun)
     cluster.tasks[-1].cancel()
-    cluster.run_controllers(NamespaceController)
+    cluster.run_controllers(without_delay)
     await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "big", ""))
     assert not await cluster.items(CONFIGMAPS, "big")
 
@@ -268,7 +273,7 @@ async def test_a_namespace_is_emptied_then_deleted(cluster):
 async def test_a_namespace_reports_what_it_waits_for(cluster):
     await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "held"}})
     await cluster.client.create(CONFIGMAPS, config_map("c", namespace="held", finalizers=["example.com/hold"]))
-    cluster.run_controllers(NamespaceController)
+    cluster.run_controllers(without_delay)
     await cluster.client.delete(NAMESPACES, "held")
 
     async def says():

@@ -10,10 +10,12 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.job.controller import JobController
 from windlass_controllers.podgc.controller import PodGcController
 
+AT_ONCE = {"delay_seconds": 0}
+
 
 async def test_other_objects_stay_until_the_last_pod_is_gone(cluster):
     client = cluster.client
-    controller = NamespaceController(ControllerContext(client, cluster.informers, None, cluster.clock))
+    controller = NamespaceController(ControllerContext(client, cluster.informers, None, cluster.clock, AT_ONCE))
     await client.create(NAMESPACES, {"metadata": {"name": "brief"}})
     await client.create(NETWORKPOLICIES, {"metadata": {"name": "closed"}, "spec": {}}, "brief")
     await client.create(PODS, pod_manifest() | {"metadata": {"name": "web", "finalizers": ["example.org/a"]}}, "brief")
@@ -33,7 +35,7 @@ async def test_other_objects_stay_until_the_last_pod_is_gone(cluster):
 
 async def test_a_slow_resource_does_not_delay_the_others(cluster, monkeypatch):
     client = cluster.client
-    controller = NamespaceController(ControllerContext(client, cluster.informers, None, cluster.clock))
+    controller = NamespaceController(ControllerContext(client, cluster.informers, None, cluster.clock, AT_ONCE))
     may_respond = asyncio.Event()
     list_objects = client.list
 
@@ -61,7 +63,8 @@ async def test_a_job_that_waits_for_its_unscheduled_pod_does_not_block_the_delet
     spec = {"podReplacementPolicy": "Failed", "backoffLimit": 0, "template": {"spec": pod_manifest()["spec"]}}
     spec["template"]["spec"]["restartPolicy"] = "Never"
     await client.create(JOBS, {"metadata": {"name": "once"}, "spec": spec}, "brief")
-    cluster.run_controllers(JobController, PodGcController, NamespaceController)
+    cluster.run_controllers(JobController, PodGcController)
+    cluster.start(NamespaceController(ControllerContext(client, cluster.informers, None, cluster.clock, AT_ONCE)).run())
     await cluster.eventually(lambda: cluster.items(PODS, "brief"))
     await client.delete(NAMESPACES, "brief")
     await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "brief", ""))

@@ -1,8 +1,8 @@
 """Deletes the content of terminating namespaces, then finalizes them. It can be restarted at any point.
 
 `kubectl delete -f` deletes in the file's order, and fails on an object that no longer exists. Install files start with
-their Namespace, so this controller waits five seconds, as Kubernetes does. It does not wait if the namespace has nothing
-that a file could list.
+their Namespace, so this controller waits five seconds, as Kubernetes does. It does not wait if the namespace has
+nothing that a file could list.
 
 A create that was admitted before the deletion may commit after the last pass, so a finalized namespace is swept
 afterwards. Pending sweeps are lost when the process exits.

@@ -40,7 +40,7 @@ def needs_emptying(namespace: Mapping[str, Any]) -> bool:
 
 
 def is_generated(resource: str, obj: Mapping[str, Any]) -> bool:
-    """Return whether a controller created an object or its deletion has begun, so that no client is about to delete it."""
+    """Return whether a controller created an object or its deletion has begun. No client is about to delete it."""
     metadata = obj["metadata"]
     if metadata.get("ownerReferences") or metadata.get("deletionTimestamp"):
         return True

@@ -23,6 +23,7 @@ nav:
       - start/index.md
       - start/getting_started.md
       - start/installation.md
+      - start/laptops.md
       - start/concepts.md
       - start/everyday_commands.md
       - start/dashboard.md

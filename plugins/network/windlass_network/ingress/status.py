@@ -16,9 +16,10 @@ from windlass import ApiError, Clock, ConflictError, NotFoundError, Obj, ObjView
 from windlass.aio import first, wait_event
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import INGRESSCLASSES, INGRESSES, LEASES
-from windlass.client import Client, Informer
+from windlass.client import Client, EventRecorder, Informer
 from windlass.logs import get_logger
 from windlass.objects import annotations_of
+from windlass_network.contests import REASON, Contests
 from windlass_network.ingress.model import served_by_us
 
 NAMESPACE = "kube-public"
@@ -31,6 +32,10 @@ STANDARD_PORTS = (80, 443)
 RENEW_SECONDS = 20
 MISSED_RENEWALS = 3
 RETRY_SECONDS = 5.0
+GIVEN_WAY = (
+    "Another ingress controller keeps changing this Ingress's address, so Windlass leaves the status to it, but still "
+    "serves the rules. Set ingressClassName, and give each controller a class of its own"
+)
 log = get_logger(__name__)
 
 
@@ -68,14 +73,15 @@ class StatusPublisher:
         self._leases = Informer(client, LEASES, clock=clock, namespace=NAMESPACE, label_selector=LABEL)
         self._ingresses = Informer(client, INGRESSES, clock=clock)
         self._classes = Informer(client, INGRESSCLASSES, clock=clock)
+        self._recorder = EventRecorder(client, "ingress-controller", clock)
+        self._contests = Contests(clock)
         self._missed: dict[str, int] = {}
         """By resource version of a Lease: the own renewals since it was first seen."""
 
     async def run(self) -> None:
         """Publish the address until cancelled. It stays published afterwards, so that a restart does not remove it."""
-        await first(
-            self._leases.run(), self._ingresses.run(), self._classes.run(), self._keep_lease(), self._keep_status()
-        )
+        informers = (informer.run() for informer in (self._leases, self._ingresses, self._classes))
+        await first(*informers, self._recorder.run(), self._keep_lease(), self._keep_status())
 
     async def withdraw(self) -> None:
         """Remove the address from all Ingresses. Raises ApiError."""
@@ -125,6 +131,7 @@ class StatusPublisher:
 
     async def _keep_status(self) -> None:
         changed = asyncio.Event()
+        self._ingresses.on_event(self._forget_deleted)
         for informer in (self._leases, self._ingresses, self._classes):
             informer.on_event(lambda *_: changed.set())
             await informer.wait_synced()
@@ -139,6 +146,10 @@ class StatusPublisher:
                 retry_seconds = RETRY_SECONDS
             await wait_event(changed, self._clock, retry_seconds)
 
+    def _forget_deleted(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
+        if old is not None and new is None:
+            self._contests.forget(key_of(old))
+
     async def _write(self, ingresses: Sequence[ObjView], leases: Iterable[ObjView]) -> None:
         """Update every Ingress whose status differs. Raises the last ApiError, after trying them all."""
         wanted = load_balancer_status(leases)
@@ -147,6 +158,9 @@ class StatusPublisher:
         for ingress in ingresses:
             if (((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []) == wanted:
                 continue
+            if not self._contests.may_write(ingress, wanted):
+                self._report_contest(ingress)
+                continue
             meta = ingress["metadata"]
             try:
                 await self._client.patch(INGRESSES, meta["name"], patch, meta["namespace"], subresource="status")
@@ -154,5 +168,12 @@ class StatusPublisher:
                 log.debug("ingress_gone", ingress=key_of(ingress))
             except ApiError as error:
                 failure = error
+            else:
+                self._contests.record(ingress, wanted)
         if failure is not None:
             raise failure
+
+    def _report_contest(self, ingress: ObjView) -> None:
+        if self._contests.is_report_due(ingress):
+            typed = {**ingress, "apiVersion": INGRESSES.api_version, "kind": "Ingress"}
+            self._recorder.event(typed, "Warning", REASON, GIVEN_WAY)

@@ -24,6 +24,7 @@ from windlass.objects import labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES, balancer_records
 from windlass_hostlib.reachability.topology import internal_ips
+from windlass_network.contests import REASON, Contests
 from windlass_network.loadbalancer.node_addresses import assigned_addresses, check_ports, choose_node_addresses
 from windlass_network.loadbalancer.plan import (
     API_ADDRESS_CLASS,
@@ -54,6 +55,11 @@ NAME = "loadbalancer"
 DEFAULT_CLASS = "windlass.dev/announced"
 RETRY_SECONDS = 60.0
 API_SERVICE = "default/kubernetes"
+GIVEN_WAY = (
+    "Another load balancer controller, such as MetalLB, keeps removing the address that Windlass assigns, so Windlass "
+    "leaves this Service to it. To turn the built-in one off, set node_addresses = false and no pools in "
+    "[plugins.config.windlass-network-loadbalancer]"
+)
 
 
 def _service_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
@@ -83,6 +89,7 @@ class LoadBalancerController:
         self._services.add_index("balancer-sharing", _sharing_keys)
         self._allocated: dict[str, dict[str, Obj]] = {}
         """The Services that each address was allocated to, as of that moment. The informer may not show that yet."""
+        self._contests = Contests(context.clock)
         self._queue = WorkQueue(context.clock)
 
     async def run(self) -> None:
@@ -108,6 +115,7 @@ class LoadBalancerController:
         key = key_of(service)
         if new is None or not is_ours(new, self._class):  # before the waiting Services look for a free address
             self._release(key)
+            self._contests.forget(key)
         if set(balancer_ips(old or {})) - set(balancer_ips(new or {})):
             self._wake_waiting()
         elif (
@@ -187,8 +195,23 @@ class LoadBalancerController:
             self._warn(service, str(error))
             await self._assign(service, [ip for ip in pooled if not conflict(ip)])
             return RETRY_SECONDS
+        if self._is_contested(service, addresses):
+            return await self._give_way(service)
         await self._assign(service, addresses)
         return None
+
+    def _is_contested(self, service: Obj, addresses: list[str]) -> bool:
+        if addresses == balancer_ips(service) or is_api_address(service):
+            return False
+        return not self._contests.may_write(service, addresses)
+
+    async def _give_way(self, service: Obj) -> float:
+        """Leave the status to another controller, and have the nodes stop serving the addresses."""
+        self._release(key_of(service))
+        await self._write(service, balancer_ips(service), "")
+        if self._contests.is_report_due(service):
+            self._recorder.event(service, "Warning", REASON, GIVEN_WAY)
+        return RETRY_SECONDS
 
     async def _assign(self, service: Obj, addresses: list[str]) -> None:
         key = key_of(service)
@@ -244,6 +267,8 @@ class LoadBalancerController:
             addresses = choose_node_addresses(service, serving)
         except AllocationError as error:
             return await self._report_unassigned(service, str(error))
+        if self._is_contested(service, addresses):
+            return await self._give_way(service)
         await self._write(service, addresses, "", on_nodes=True)
         return None
 
@@ -324,6 +349,7 @@ class LoadBalancerController:
         if node and node != balancer_records(service).get(ANNOUNCED_BY):
             self._recorder.event(service, "Normal", "nodeAssigned", f"announcing from node {node!r}")
         if addresses and addresses != balancer_ips(service):
+            self._contests.record(service, addresses)
             self._recorder.event(service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer")
 
 

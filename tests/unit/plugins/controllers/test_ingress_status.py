@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
-from windlass.apis.resources import INGRESSCLASSES, INGRESSES, LEASES
+from windlass.apis.resources import EVENTS, INGRESSCLASSES, INGRESSES, LEASES
 from windlass.testing.clock import FakeClock
+from windlass_network.contests import MAX_WRITES
 from windlass_network.ingress.model import CONTROLLER
 from windlass_network.ingress.status import RENEW_SECONDS, StatusPublisher
 
@@ -69,3 +70,16 @@ async def test_ports_are_listed_if_they_are_not_the_standard_ones(cluster, shows
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
+
+
+async def test_the_status_is_left_to_a_controller_that_keeps_changing_it(cluster, shows):
+    """Traefik also serves Ingresses without a class, and ingress-nginx has the same class name."""
+    cluster.start(StatusPublisher(cluster.client, "10.0.0.9", cluster.clock).run())
+    theirs = {"ip": "203.0.113.7"}
+    for _ in range(MAX_WRITES):
+        await shows({"ip": "10.0.0.9"})
+        patch = {"status": {"loadBalancer": {"ingress": [theirs]}}}
+        await cluster.client.patch(INGRESSES, "nginx", patch, "default", subresource="status")
+    (event,) = await cluster.eventually(lambda: cluster.items(EVENTS))
+    assert (event["reason"], event["involvedObject"]["kind"]) == ("LeftToOtherController", "Ingress")
+    await shows(theirs)

@@ -7,6 +7,7 @@ import pytest
 
 from windlass.apis.resources import EVENTS, NODES, SERVICES
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES, balancer_records
+from windlass_network.contests import MAX_WRITES
 from windlass_network.loadbalancer.controller import LoadBalancerController
 from windlass_network.loadbalancer.plan import API_ADDRESS_CLASS, CONTROL_PLANE, EXCLUDED
 
@@ -365,3 +366,30 @@ async def test_the_conditions_of_other_controllers_stay(cluster):
         return (await cluster.client.get(SERVICES, "web", "default"))["status"]["conditions"] == [theirs]
 
     await cluster.eventually(only_theirs)
+
+
+@pytest.mark.parametrize("config", [{}, {"pools": ["192.0.2.8/32"]}], ids=["node addresses", "pools"])
+async def test_a_service_is_left_to_a_controller_that_keeps_clearing_its_status(cluster, config):
+    """MetalLB does that while it has no free address."""
+    await without_pools(cluster, **config)
+    await make(cluster, "web")
+
+    async def has_address():
+        return (await where(cluster, "web"))[0]
+
+    async def write_status(ingress):
+        patch = {"status": {"loadBalancer": {"ingress": ingress}}}
+        await cluster.client.patch(SERVICES, "web", patch, "default", subresource="status")
+
+    for _ in range(MAX_WRITES):
+        await cluster.eventually(has_address)
+        await write_status(None)
+    assert "node_addresses = false" in await warning(cluster, "web")
+    service = await cluster.client.get(SERVICES, "web", "default")
+    assert (await has_address(), balancer_records(service)) == ([], {})
+
+    await write_status([{"ip": "203.0.113.7"}])
+    await make(cluster, "other")
+    await cluster.eventually(lambda: _has_event(cluster, "other"))
+    assert (await where(cluster, "other"))[0], "the port and the address are free again"
+    assert await where(cluster, "web") == (["203.0.113.7"], None)

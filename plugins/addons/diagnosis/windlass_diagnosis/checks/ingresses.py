@@ -6,6 +6,7 @@ from contextlib import suppress
 from windlass import Obj, ObjView
 from windlass.apis.resources import INGRESSCLASSES, SECRETS, SERVICES
 from windlass.objects import annotations_of
+from windlass_diagnosis.checks import contests
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError, time_of
 from windlass_diagnosis.related import backends_of
@@ -33,7 +34,7 @@ async def examine(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
     """Yield what keeps an Ingress from serving its hosts."""
     if not _has_address(ingress):
         yield Pending("no address")
-    for step in (_controller, _backends, _certificates, _rejected_parts):
+    for step in (_controller, _second_controller, _backends, _certificates, _rejected_parts):
         with suppress(UnreadableError):  # a viewer may not read Secrets, but should get the other results
             async for problem in step(ingress, cluster):
                 yield problem if cluster.age(ingress) >= CREATION_SECONDS else Pending(problem.cause)
@@ -47,6 +48,19 @@ async def _controller(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Pro
     if not _has_address(ingress):
         for problem in class_problems(ingress, await cluster.find(INGRESSCLASSES), cluster.age(ingress)):
             yield problem
+
+
+async def _second_controller(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+    event = await contests.current_event(ingress, cluster)
+    if event and time_of(event) >= _last_edit(ingress):
+        cause = "Two ingress controllers serve it, and its status has the other one's address."
+        fix = "Set `ingressClassName`, and give each controller a class of its own."
+        yield Problem("TwoIngressControllers", cause, fix, [event_line(event)], severity="warning")
+
+
+def _last_edit(ingress: ObjView) -> str:
+    writes = [entry for entry in ingress["metadata"].get("managedFields") or () if not entry.get("subresource")]
+    return str(max((entry.get("time", "") for entry in writes), default=""))
 
 
 def class_problems(ingress: ObjView, classes: Sequence[ObjView], age: float) -> Iterator[Problem]:
@@ -115,8 +129,7 @@ async def _certificates(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[P
 
 async def _rejected_parts(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Repeat the controller's events. They outlast their cause, so only those since the last change count."""
-    writes = [entry for entry in ingress["metadata"].get("managedFields") or () if not entry.get("subresource")]
-    changed = max((entry.get("time", "") for entry in writes), default="")
+    changed = _last_edit(ingress)
     for event in await cluster.warnings(ingress, *REJECTIONS):
         if time_of(event) >= changed:
             is_partial = "is ignored" in event.get("message", "") or "; using" in event.get("message", "")

@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from windlass import Obj, ObjView
 from windlass.apis.resources import ENDPOINTSLICES, PODS
 from windlass.objects import SUFFIX_ALPHABET, annotations_of, labels_of
-from windlass_diagnosis.checks import backends
+from windlass_diagnosis.checks import backends, contests
 from windlass_diagnosis.owners import WORKLOADS, pods_of, template_of
 from windlass_diagnosis.ports import (
     named_ports,
@@ -38,8 +38,7 @@ async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
     if ALL_PORTS in annotations_of(service):  # its port is a placeholder
         return
     if _lacks_address(service):
-        is_new = cluster.age(service) < ADDRESS_SECONDS
-        yield Pending("no external address") if is_new else _without_address(await cluster.warnings(service))
+        yield await _explain_missing_address(service, cluster)
     if HOST_ADDRESS in annotations_of(service):
         for problem in await _ports_in_use(service, cluster):
             yield problem
@@ -150,6 +149,21 @@ async def _ports_in_use(service: Obj, cluster: ClusterReader) -> list[Problem]:
 def _lacks_address(service: ObjView) -> bool:
     has_address = service.get("status", {}).get("loadBalancer", {}).get("ingress")
     return service["spec"].get("type") == "LoadBalancer" and not has_address
+
+
+async def _explain_missing_address(service: Obj, cluster: ClusterReader) -> Finding:
+    if contest := await contests.current_event(service, cluster):
+        others = [event for event in await cluster.warnings(service) if event.get("reason") != contests.REASON]
+        cause = "Windlass has left it to another load balancer controller, which has not given it an address."
+        fix = (
+            "Give that controller a free address: MetalLB needs an IPAddressPool. To use the built-in load balancer "
+            "instead, remove that controller or restrict it to a `loadBalancerClass`."
+        )
+        evidence = [event_line(event) for event in (*others[:1], contest)]
+        return Problem("NoExternalAddress", cause, fix, evidence, severity="warning")
+    if cluster.age(service) < ADDRESS_SECONDS:
+        return Pending("no external address")
+    return _without_address(await cluster.warnings(service))
 
 
 def _without_address(events: Sequence[Obj]) -> Problem:

@@ -3,13 +3,14 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterable, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from windlass import Clock, Obj, Resource
 from windlass.aio import contained
 from windlass.apis.resources import PLUGINREPORTS, PODS
 from windlass.logs import get_logger
-from windlass_diagnosis.checks import deleted, plugins
+from windlass_diagnosis.checks import add_ons, deleted, plugins
 from windlass_diagnosis.checks.finalizers import stuck_deletion
 from windlass_diagnosis.checks.workloads import ROLLOUT_STUCK
 from windlass_diagnosis.formats import reworded, wording_of
@@ -84,6 +85,18 @@ class Examination:
         """Report the plugins that have failed in a namespace or, with '', anywhere."""
         for plugin in await plugins.failing_plugins(self._cluster, namespace):
             await self._run_contained(Check("plugins", PLUGINREPORTS, plugins.examine), plugin)
+
+    async def examine_add_ons(self, *, is_narrow: bool) -> None:
+        """Report the add-ons that hold up the cluster.
+
+        The user of one namespace may not be allowed to read them, and may not be affected. So with `is_narrow` they
+        are optional, and only warnings.
+        """
+        for check in add_ons.CHECKS:
+            with self._cluster.optional() if is_narrow else suppress(UnreadableError):
+                for obj in await add_ons.objects_of(check.resource, self._cluster):
+                    if check.name not in self._failed:
+                        await self._run_contained(add_ons.as_warnings(check) if is_narrow else check, obj)
 
     def report(self, *, is_unlimited: bool = False) -> Obj:
         """Return the response: errors first, then by object."""

@@ -158,6 +158,7 @@ async def _named(resource: Resource, name: str, namespace: str, cluster: Cluster
 
 async def _examine_all(examination: Examination, cluster: ClusterReader, namespace: str) -> None:
     await examination.examine_plugins(namespace)
+    await examination.examine_add_ons(is_narrow=bool(namespace))
     if namespace:
         with suppress(UnreadableError):
             await examination.examine(NAMESPACES, await _require(cluster, NAMESPACES, namespace))

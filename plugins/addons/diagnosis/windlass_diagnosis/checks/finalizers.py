@@ -20,6 +20,7 @@ POD_SECONDS = 60.0
 CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
 COPY_SOURCES = ("PersistentVolumeClaim", "VolumeSnapshot")
 COPY_REASONS = ("ClaimDeletePending", "SnapshotDeletePending")
+API_FAILURES = ("NamespaceDeletionDiscoveryFailure", "NamespaceDeletionContentFailure")
 BUILT_IN = ("foregroundDeletion", "orphan", "kubernetes.io/", "batch.kubernetes.io/", "windlass.dev/")
 
 
@@ -75,6 +76,11 @@ async def _explain(obj: Obj, seconds: float, cluster: ClusterReader) -> Problem 
         stuck = Problem("StuckTerminating", cause, fix, [f"pod {obj['metadata']['name']}", *evidence])
         return await volumes.not_released(obj, cluster) or stuck
     if obj["kind"] == "Namespace":
+        failures = [message for kind, message in _reported(obj).items() if kind in API_FAILURES]
+        if failures:
+            cause = "The namespace is being deleted, but some kinds of objects cannot be listed or deleted."
+            fix = "Repair or remove the add-on that serves or checks them. `windlass why -A` names it."
+            return Problem("StuckNamespace", cause, fix, [*evidence, *failures])
         remaining = _remaining(obj, seconds)
         if remaining:
             cause = "The namespace is being deleted, but objects remain in it."
@@ -94,10 +100,15 @@ async def _users(claim: Obj, cluster: ClusterReader) -> list[str]:
     ]
 
 
+def _reported(namespace: Obj) -> dict[str, str]:
+    """Return the messages of a namespace's true conditions, by type."""
+    conditions = [entry for entry in namespace.get("status", {}).get("conditions") or () if entry["status"] == "True"]
+    return {condition["type"]: condition.get("message", "") for condition in conditions}
+
+
 def _remaining(namespace: Obj, seconds: float) -> list[str]:
     """Return what the namespace controller reports, once that is more than pods that are shutting down."""
-    conditions = [entry for entry in namespace.get("status", {}).get("conditions") or () if entry["status"] == "True"]
-    messages = {condition["type"]: condition.get("message", "") for condition in conditions}
+    messages = _reported(namespace)
     # The message is "Some content in the namespace has finalizers remaining: NAME in 1 resource instances, ...".
     finalizers = messages.get("NamespaceFinalizersRemaining", "").partition("remaining: ")[2].split(", ")
     is_blocked = any(finalizer and not finalizer.startswith(BUILT_IN) for finalizer in finalizers)

@@ -57,6 +57,7 @@ from windlass_hostagent.node.volume_broker import run_volume_drivers
 from windlass_hostagent.pausing.pauses import resume_from_journal
 from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.context import AgentContext, NodeCapacity
+from windlass_hostagent.pods.imported_images import ImportedImages, ImportParts
 from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.options import PodOptions
@@ -171,6 +172,9 @@ class HostAgent:
         capacity = settings.capacity or read_capacity(settings.data_dir, settings.max_pods)
         is_verifying = settings.pod_options.verify_pull_credentials
         records = PullRecords(default_runtime(runtime), settings.data_dir) if is_verifying else None
+        providers = ImageProviders(settings.image_providers)
+        import_parts = ImportParts(runtime, default_runtime(runtime), providers, client, clock)
+        self._imported_images = ImportedImages(import_parts, settings.data_dir)
         self.context = AgentContext(
             node_name=settings.node_name,
             host_ips=(settings.node_ip,),
@@ -182,7 +186,8 @@ class HostAgent:
             clock=clock,
             capacity=capacity,
             images=ImagePuller(runtime, clock, records),
-            image_providers=ImageProviders(settings.image_providers),
+            image_providers=providers,
+            imported_images=self._imported_images,
             fetch=ObjectFetcher(client, clock),
             allocatable=allocatable(capacity, settings.maintenance.reserved, settings.maintenance.eviction.hard),
             data_dir=settings.data_dir,
@@ -263,6 +268,7 @@ class HostAgent:
             daemon_logs=self.settings.daemon_logs,
             workers=self.settings.workers,
             flags=self.settings.shown_flags,
+            imported_images=self._imported_images,
         )
 
     def _volume_manager(self, drivers: Mapping[str, NodeVolumeDriver]) -> VolumeManager:
@@ -368,6 +374,8 @@ class HostAgent:
             if self.settings.maintenance.shutdown.grace_seconds > 0:
                 self._watch_shutdown(group, reporter)
             group.create_task(self.context.images.run(), name="images")
+            if self.context.image_providers.serves_imports:
+                group.create_task(self._imported_images.run(), name="imported-images")
             # Together with the volume broker: they share the plugin watcher, which rejects a type that none serves.
             NodeDevices(self.context, self.pods.pods, reporter.poke, self.pods.poke).start(group)
             if self.context.volumes is not None:

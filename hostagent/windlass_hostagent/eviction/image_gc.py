@@ -1,6 +1,6 @@
 """Image garbage collection: when the disk fills, remove unused images, least recently used first.
 
-The runtime decides which images are Windlass's to remove. It pins all others.
+The runtime decides which images are Windlass's to remove. It pins all others. Imported images stay too.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -10,6 +10,7 @@ from windlass import Clock, RuntimeDriverError
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import Image, RuntimeDriver
+from windlass_hostagent.pods.imported_images import ImportedImages
 from windlass_hostagent.stats.sample import NodeSample
 
 PERIOD_SECONDS = 300.0
@@ -66,8 +67,14 @@ class ImageGarbageCollector:
     """Remembers when images were last used and removes unused ones when the disk fills."""
 
     def __init__(
-        self, runtime: RuntimeDriver, clock: Clock, sample: Callable[[], NodeSample | None], policy: ImageGcPolicy
+        self,
+        runtime: RuntimeDriver,
+        clock: Clock,
+        sample: Callable[[], NodeSample | None],
+        policy: ImageGcPolicy,
+        imported: ImportedImages | None = None,
     ) -> None:
+        self._imported = imported
         self._runtime = runtime
         self._clock = clock
         self._sample = sample
@@ -93,6 +100,8 @@ class ImageGarbageCollector:
         images = await self._runtime.list_images()
         containers = await self._runtime.list_containers()
         in_use = {c.image for c in containers} | {c.image_id for c in containers}
+        if self._imported:
+            in_use |= await self._imported.ids_among(images)
         now = self._clock.monotonic()
         self._note(images, in_use, now)
         freed = 0

@@ -63,7 +63,7 @@ class NodeMaintenance:
             volumes=volumes,
         )
         self.images = ImageGarbageCollector(
-            context.runtime, context.clock, lambda: self.stats.latest, settings.image_gc
+            context.runtime, context.clock, lambda: self.stats.latest, settings.image_gc, context.imported_images
         )
         self.evictions = EvictionManager(
             collector=self.stats,

@@ -15,6 +15,7 @@ from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.pausing.pauses import Pauses
 from windlass_hostagent.pods.config.service_env import ServiceEnvCache
 from windlass_hostagent.pods.features import NodeFeatures
+from windlass_hostagent.pods.imported_images import ImportedImages
 from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import NodeFacts
@@ -157,6 +158,7 @@ class AgentContext:
     listeners: ContainerListeners = field(default_factory=ContainerListeners)
     watchers: ContainerWatchers = field(default_factory=ContainerWatchers)
     image_providers: ImageProviders = field(default_factory=ImageProviders)
+    imported_images: ImportedImages | None = None
     features: NodeFeatures = field(default_factory=NodeFeatures)
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)

@@ -5,12 +5,16 @@ They decide which pod gets an image, so the node's cache must not be a way aroun
 
 from collections.abc import Sequence
 from functools import partial
+from typing import TYPE_CHECKING, cast
 
 from windlass import RuntimeDriverError
 from windlass.boundary.calls import Errors, PluginCallError
-from windlass.plugin.interfaces.pulls import ImageProvider, ImageRequest
-from windlass.plugin.interfaces.runtime import Image
+from windlass.plugin.interfaces.pulls import ImageProvider, ImageRequest, ImportedImage, ImportServing
+from windlass.plugin.interfaces.runtime import Image, RuntimeDriver
 from windlass_hostagent.extensions import ANY_ERROR, Extension
+
+if TYPE_CHECKING:
+    from windlass.client import Client
 
 MAX_REMEMBERED = 1000
 ERRORS = Errors(
@@ -32,6 +36,26 @@ class ImageProviders:
                 earlier.calls.failure("registry", f"{earlier.name} is not used: {provider.title} also has {registry}")
             self._providers[registry] = provider
         self._names: dict[tuple[str, str], str] = {}
+        serving = (provider for provider in self._providers.values() if isinstance(provider.driver, ImportServing))
+        self._imports = cast("Extension[ImportServing] | None", next(serving, None))
+
+    @property
+    def serves_imports(self) -> bool:
+        """Whether a provider has the cluster's copies of imported images."""
+        return self._imports is not None
+
+    async def imported_images(self, client: "Client", name: str) -> list[ImportedImage]:
+        """Return the cluster's imported image of a name, or all for ''. Raises RuntimeDriverError."""
+        assert self._imports is not None
+        with self._imports.calls.guard("imported_images", ERRORS):
+            found = await self._imports.driver.imported_images(client, name)
+            return [image for image in found if name in ("", image.name) and not self.handles(image.name)]
+
+    async def load_imported(self, image: ImportedImage, client: "Client", runtime: RuntimeDriver) -> None:
+        """Import an image that `imported_images` has returned. Raises RuntimeDriverError."""
+        assert self._imports is not None
+        with self._imports.calls.guard("load_imported", ERRORS):
+            await self._imports.driver.load_imported(image, client, runtime)
 
     def handles(self, image: str) -> bool:
         """Return whether an image's registry has a provider."""

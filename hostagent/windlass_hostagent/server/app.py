@@ -13,6 +13,7 @@ from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
 from windlass.serving.slow_readers import allow_pauses
 from windlass_hostagent.extensions import Extension
+from windlass_hostagent.pods.imported_images import ImportedImages
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.plan import status_entries
@@ -195,6 +196,7 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     daemon_logs: Path | None = None,
     workers: Sequence[Extension[Any]] = (),
     flags: Mapping[str, object] | None = None,
+    imported_images: ImportedImages | None = None,
 ) -> Callable[..., Awaitable[None]]:
     """Build the ASGI application. Uploads are stored below `data_dir` until they are imported."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
@@ -207,8 +209,8 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     app.add_route("/stats/summary", Stats(stats))
     app.add_route("/metrics/resource", Stats(stats), suffix="resource")
     app.add_route("/metrics/cadvisor", Stats(stats), suffix="cadvisor")
-    app.add_route("/images", Images(runtime))
-    app.add_route("/images/import", ImageImport(runtime, data_dir / "imports"))
+    app.add_route("/images", Images(runtime, imported_images))
+    app.add_route("/images/import", ImageImport(runtime, data_dir / "imports", imported_images))
     app.add_route("/containerLogs/{namespace}/{pod}/{container}", ContainerLogs(runtime, pods, clock))
     app.add_route("/workers/{name}/{path:path}", WorkerRoutes(workers))
     lookup = Lookup(runtime, pods)

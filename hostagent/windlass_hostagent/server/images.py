@@ -5,7 +5,7 @@ import errno
 import os
 import shutil
 import tempfile
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
@@ -14,8 +14,10 @@ import falcon.asgi
 import orjson
 
 from windlass import RuntimeDriverError
+from windlass.aio import shielded
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import RuntimeDriver
+from windlass_hostagent.pods.imported_images import ImportedImages
 
 MAX_ARCHIVE_BYTES = 20 << 30
 WRITE_BYTES = 1 << 20
@@ -27,20 +29,22 @@ log = get_logger(__name__)
 
 
 class Images:
-    """`/images`: the runtime's images."""
+    """`/images`: the runtime's images, and in `imported` the names that garbage collection spares."""
 
-    def __init__(self, runtime: RuntimeDriver) -> None:
+    def __init__(self, runtime: RuntimeDriver, imported: ImportedImages | None = None) -> None:
         self._runtime = runtime
+        self._imported = imported
 
     async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with the list."""
         try:
             found = await self._runtime.list_images()
+            imported = {"imported": sorted(await self._imported.names())} if self._imported else {}
         except RuntimeDriverError as error:
             raise falcon.HTTPServiceUnavailable(description=str(error)) from error
         items = [{"id": i.id, "names": list(i.repo_tags), "sizeBytes": i.size_bytes} for i in found]
         resp.content_type = "application/json"
-        resp.data = orjson.dumps({"items": items})
+        resp.data = orjson.dumps({"items": items, **imported})
 
 
 class ImageImport:
@@ -51,8 +55,16 @@ class ImageImport:
     message}`. A problem with the upload itself is an HTTP error.
     """
 
-    def __init__(self, runtime: RuntimeDriver, directory: Path, *, limit: int = MAX_ARCHIVE_BYTES) -> None:
+    def __init__(
+        self,
+        runtime: RuntimeDriver,
+        directory: Path,
+        imported: ImportedImages | None = None,
+        *,
+        limit: int = MAX_ARCHIVE_BYTES,
+    ) -> None:
         self._runtime = runtime
+        self._imported = imported
         self._directory = directory
         self._limit = limit
         self._one = asyncio.Lock()
@@ -73,6 +85,17 @@ class ImageImport:
             raise falcon.HTTPBadRequest(description=message)
         resp.content_type = "application/x-ndjson"
         resp.stream = self._import(path)
+
+    async def on_delete(self, req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Delete the imported image in the parameter `name`."""
+        name = req.get_param("name", required=True)
+        try:
+            was_imported = self._imported is not None and await self._imported.delete(name)
+        except RuntimeDriverError as error:
+            raise falcon.HTTPServiceUnavailable(description=str(error)) from error
+        if not was_imported:
+            raise falcon.HTTPNotFound(description=f"this node has no imported image {name}")
+        resp.media = {"deleted": name}
 
     def _new_file(self) -> Path:
         self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -114,11 +137,17 @@ class ImageImport:
             raise
         pending.clear()
 
+    async def _load(self, path: Path) -> Sequence[str]:
+        names = await self._runtime.import_images(str(path))
+        if self._imported:
+            await shielded(self._imported.add(names))
+        return names
+
     async def _import(self, path: Path) -> AsyncIterator[bytes]:
         """Yield the response's lines. The archive is removed afterwards, even if the client has disconnected."""
         try:
             async with self._one:
-                work = asyncio.ensure_future(self._runtime.import_images(str(path)))
+                work = asyncio.ensure_future(self._load(path))
                 try:
                     while not (await asyncio.wait({work}, timeout=HEARTBEAT_SECONDS))[0]:
                         yield b"{}\n"

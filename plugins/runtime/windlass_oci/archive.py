@@ -11,8 +11,8 @@ import posixpath
 import re
 import tarfile
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO, Any
@@ -34,6 +34,7 @@ MAX_JSON_VALUES = 1_000_000
 """These two limit all documents of an archive together. Its entries can refer to the same document many times."""
 MAX_INDEX_DEPTH = 4
 MAX_LAYERS = 127
+MAX_PLATFORMS = 16
 IMAGE_NAME = "io.containerd.image.name"
 REF_NAME = "org.opencontainers.image.ref.name"
 PARTIAL = "windlass.partial"
@@ -46,6 +47,10 @@ IMAGE_CONFIG_TYPES = (
     "application/vnd.oci.image.config.v1+json",
     "application/vnd.docker.container.image.v1+json",
 )
+
+
+class NoPlatformError(ArchiveError):
+    """An archive has no image for a machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,7 +174,7 @@ class ImageArchive:
         """
         if not (self._has("manifest.json") or self._has("index.json")):
             raise ArchiveError("not an image archive: it has neither manifest.json nor index.json")
-        found = self._matching_images()
+        found = self._matching_images() or self._saved_for_this_machine()
         offered = sorted(self._other_platforms)
         has_no_choice = len(set(map(_without_variant, offered))) == 1 and offered[0].startswith("linux/")
         if accept_mislabelled and has_no_choice and not found:
@@ -178,11 +183,29 @@ class ImageArchive:
         if not found:
             has = f"; it has images for {', '.join(offered)[:MAX_NAME_LENGTH]}" if offered else ""
             machine = self.machine or platform.machine()
-            raise ArchiveError(f"the archive has no image for this platform (linux/{machine}){has}")
+            raise NoPlatformError(f"the archive has no image for this platform (linux/{machine}){has}")
         names = [name for image in found for name in image.names or [image.id]]
         if len(names) > MAX_NAMES or max(map(len, names)) > MAX_NAME_LENGTH:
             raise ArchiveError(f"an archive may have {MAX_NAMES} image names, each of {MAX_NAME_LENGTH} characters")
         return found
+
+    def all_images(self) -> list[ArchivedImage]:
+        """Return the images for every Linux platform that the archive has. Raises ArchiveError if there are none."""
+        found: dict[tuple[str, ...], ArchivedImage] = {}
+        problems = []
+        # If manifest.json has this machine's images, the first pass does not read the index.
+        machines = list(dict.fromkeys((self.machine or platform.machine(), "x86_64", "aarch64")))
+        for machine in machines:  # each pass adds the machines of the platforms that it has skipped
+            reader = replace(self, machine=machine, _other_platforms=set(), _accepted_platform="")
+            try:
+                found |= {(image.id, *image.names): image for image in reader.images()}
+            except NoPlatformError as error:
+                problems.append(error)
+            machines += sorted(_machines_of(reader._other_platforms).difference(machines))  # noqa: SLF001 - a copy
+            del machines[MAX_PLATFORMS:]
+        if not found:
+            raise problems[0]
+        return list(found.values())
 
     def _matching_images(self) -> list[ArchivedImage]:
         with as_archive_errors():
@@ -195,13 +218,24 @@ class ImageArchive:
 
         For a multi-platform image that file names the platform of the machine that saved it; the index has the others.
         """
-        entries = self._json("manifest.json", documents.SAVED_MANIFEST)[0] if self._has("manifest.json") else ()
-        found = [self._image(entry["Config"], entry.get("RepoTags", ()), entry.get("Layers", ())) for entry in entries]
+        found = self._listed_images()
         for image in found:
             self._record_platform(image.platform)
             if not self._runs_here(image.platform):
                 return []
         return found
+
+    def _listed_images(self) -> list[ArchivedImage]:
+        entries = self._json("manifest.json", documents.SAVED_MANIFEST)[0] if self._has("manifest.json") else ()
+        return [self._image(entry["Config"], entry.get("RepoTags", ()), entry.get("Layers", ())) for entry in entries]
+
+    def _saved_for_this_machine(self) -> list[ArchivedImage]:
+        """Return this machine's images from a manifest.json that also lists others, if no index has them."""
+        with as_archive_errors():
+            found = self._listed_images()
+        for image in found:
+            self._record_platform(image.platform)
+        return [image for image in found if self._runs_here(image.platform)]
 
     def _preference(self, spec: Mapping[str, Any]) -> tuple[int, str] | None:
         return platforms.preference(spec, self.machine)
@@ -283,6 +317,15 @@ def _unpack_whole(packed: IO[bytes], plain: IO[bytes], limit: int) -> None:
     while piece := reader.read():
         check_free_space(plain.fileno())
         plain.write(piece)
+
+
+def _machines_of(described: Iterable[str]) -> set[str]:
+    """Return the `uname -m` of those platforms that are Linux."""
+    machines = set()
+    for name in described:
+        with suppress(ValueError):
+            machines.add(platforms.machine_of(name))
+    return machines
 
 
 def _without_variant(described: str) -> str:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import IO, Any
 
 from windlass_oci import platforms
-from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, LayerBlob
+from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, LayerBlob, normal_name
 from windlass_oci.archive_writer import ArchiveWriter
 from windlass_oci.disk import check_free_space
 from windlass_oci.formats import documents
@@ -31,6 +31,7 @@ __all__ = [
     "check_free_space",
     "compression_of",
     "layer_entries",
+    "normal_name",
     "parse_base_configuration",
     "parse_contents",
 ]

@@ -2,10 +2,10 @@
 
 import platform
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-__all__ = ["machine_of", "native", "preference"]
+__all__ = ["machine_of", "native", "no_node_warning", "preference", "runs_on"]
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "i386": "386", "i686": "386", "loongarch64": "loong64"}
 """The kernel's names where they differ from those of OCI."""
@@ -54,6 +54,28 @@ def machine_of(name: str) -> str:
     if architecture == "arm":
         return "armv6l" if variant == "v6" else "armv7l"
     return next((machine for machine, known in ARCHITECTURES.items() if known == architecture), architecture)
+
+
+def runs_on(spec: Mapping[str, Any], architecture: str) -> bool:
+    """Return whether a platform runs on a Node that reports an architecture such as `arm64`, or none that is known."""
+    try:
+        return preference(spec, machine_of(architecture)) is not None
+    except ValueError:
+        return True
+
+
+def no_node_warning(name: str, specs: Sequence[Mapping[str, Any]], architectures: Iterable[str]) -> str:
+    """Return the warning for an image with these platforms, or '' if a Node with one of the architectures runs it."""
+    present = sorted(set(architectures))
+    if not present or any(runs_on(spec, architecture) for spec in specs for architecture in present):
+        return ""
+    offered = ", ".join(sorted(set(map(describe, specs))))
+    wanted = [f"linux/{architecture}" for architecture in present]
+    warning = (
+        f"no node can run {name}: it is for {offered}, and the nodes are {', '.join(wanted)}; "
+        f"build or pull it with `--platform {wanted[0]}`"
+    )
+    return warning.encode("unicode_escape").decode()  # an archive's text must not control the terminal
 
 
 def mismatch_warning(spec: Mapping[str, Any]) -> str:

@@ -1,5 +1,6 @@
 """The progress of image pulls, the inspection of images, and providers that replace the runtime's own pull."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
@@ -72,6 +73,36 @@ class ImageProvider(Protocol):
         Calls run concurrently, without a timeout, and are cancelled with their pod. Raises RuntimeDriverError with a
         reason such as ErrImagePull.
         """
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class ImportedImage:
+    """An image that the cluster keeps for all namespaces. `name` is as Docker shows it, such as `nginx:1.27`.
+
+    `version` changes with the image for this node's platform, and with each deletion. It is '' if the image was
+    imported only for other `platforms`.
+    """
+
+    name: str
+    version: str
+    platforms: Sequence[str] = ()
+    is_deleted: bool = False
+
+
+@runtime_checkable
+class ImportServing(Protocol):
+    """Optional for an image provider: the cluster's copies of imported images, which keep their own names.
+
+    The agent uses the first such provider. Both methods raise RuntimeDriverError.
+    """
+
+    async def imported_images(self, client: "Client", name: str) -> Sequence[ImportedImage]:
+        """Return the image of a name, or all if it is ''. Called every five minutes, and before a pull."""
+        ...
+
+    async def load_imported(self, image: ImportedImage, client: "Client", runtime: RuntimeDriver) -> None:
+        """Import that version into the runtime, under the image's name."""
         ...
 
 

@@ -10,11 +10,12 @@ from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.aio import first
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting, is_rate_limit
-from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
+from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver, is_host_image
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.steps.image_pins import earlier_image
+from windlass_oci import platforms
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
 PARALLEL_PULLS = 4
@@ -32,6 +33,11 @@ REFERENCE = re.compile(
     re.ASCII,
 )
 RATE_LIMIT_ADVICE = "the registry limits pulls: use a pull secret, `docker login` on the node, or a mirror"
+DENIED = re.compile(
+    r"(?<!permission )denied|unauthorized|authentication required|no basic auth|insufficient_scope|403 forbidden",
+    re.IGNORECASE,
+)
+"""How the runtimes report that a registry has rejected the credentials."""
 log = get_logger(__name__)
 
 
@@ -186,13 +192,42 @@ async def ensure_image(
         earlier = await earlier_image(context, pod, container) if pull_policy(container) != "Always" else None
         if earlier is not None and await _may_use(context, pod, name, earlier):
             return earlier.id, earlier
-        found = await _ensure_image(context, pod, container, is_restart=is_restart)
+        found = await _ensure_imported_or_pulled(context, pod, container, is_restart=is_restart)
         if found is not None:
             context.image_providers.check_not_provided(name, found)
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f"Error: {error.reason}", container["name"])
         raise
     return name, found
+
+
+async def _ensure_imported_or_pulled(
+    context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool
+) -> Image | None:
+    """Get the cluster's copy of an imported image first. The pull policy then applies as to any local image."""
+    image = container["image"]
+    imported = context.imported_images
+    if imported is None or is_host_image(image) or not REFERENCE.fullmatch(image):
+        return await _ensure_image(context, pod, container, is_restart=is_restart)
+    offered = None
+    if await imported.needs_cluster(image, context.runtime, is_restart=is_restart):
+        with context.starts.aside(pod):
+            offered = await imported.prepare(image, context.runtime)
+    try:
+        return await _ensure_image(context, pod, container, is_restart=is_restart)
+    except RuntimeDriverError as error:
+        if offered and offered.platforms and (offered.is_deleted or not offered.version):
+            others = ", ".join(offered.platforms)
+            message = f"{error}; the image was imported only for {others}, and this node is {platforms.native()}"
+            raise RuntimeDriverError(message, reason=error.reason) from error
+        # With `Always`, a registry that responds still decides which pods may run its image.
+        if DENIED.search(str(error).replace(image, "")):
+            raise
+        found = await imported.original(image, context.runtime)
+        if found is None or not await _may_use(context, pod, image, found):
+            raise
+    context.event(pod, "Normal", "Pulled", f'Using the imported image "{image}" instead', container["name"])
+    return found
 
 
 async def _may_use(context: AgentContext, pod: Obj, name: str, image: Image) -> bool:

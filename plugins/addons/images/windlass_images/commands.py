@@ -3,6 +3,7 @@
 import tarfile
 import tempfile
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import click
@@ -10,9 +11,12 @@ import click
 from windlass import ConfigError
 from windlass.client import Client, HttpRequest
 from windlass.commands import Connection, plugin_options
+from windlass_images.architectures import platform_warning
 from windlass_images.building.bases import Bases, archive_path
 from windlass_images.building.cache import Cache, default_directory
 from windlass_images.image import Image
+from windlass_images.imported.deleting import delete_import
+from windlass_images.imported.storing import store_archive
 from windlass_images.options import namespace_option, reference_for
 from windlass_images.pushing import push_image
 from windlass_images.references import REGISTRY
@@ -67,14 +71,22 @@ def _machine_of(_context: click.Context, _option: click.Parameter, platform: str
 @click.argument("source", metavar="IMAGE")
 @click.argument("name", default="", metavar="[NAME[:TAG]]")
 @click.option("--platform", "machine", default="", callback=_machine_of, help="Platform to take, such as linux/arm64.")
+@click.option("--imported", is_flag=True, help="Store an archive's images under their own names, for all namespaces.")
 @namespace_option
 @plugin_options("windlass-images")
-def push(connection: Connection, source: str, name: str, machine: str, namespace: str) -> None:
+def push(connection: Connection, source: str, name: str, machine: str, namespace: str, *, imported: bool) -> None:
     """Push a local image to the cluster, for the pods of one namespace.
 
     IMAGE is an image in the local Docker, the path of an archive, or a directory with an OCI layout. NAME is by default
     the last part of its own name. Prints the reference by digest.
+
+    With --imported, this is the first step of `images import`. Nodes then fetch the images within five minutes.
     """
+    if imported:
+        if name or machine or namespace:
+            raise click.UsageError("--imported cannot be combined with a name, --platform or --namespace")
+        _push_imported(connection, Path(source))
+        return
     try:
         image, own_names = _read_image(source, machine)
     except OSError as error:
@@ -89,16 +101,39 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
     )
     size = len(image.manifest) + sum(blob.size for blob in set(image.blobs))
     click.echo(f"pushed {reference}: sent {pushed.sent_bytes / 1e6:.2f} of {size / 1e6:.2f} MB", err=True)
+    _warn_about_platform(connection, str(reference), image)
     click.echo(pushed.reference)
+
+
+def _push_imported(connection: Connection, archive: Path) -> None:
+    try:
+        connection.run(lambda client: store_archive(client, archive, partial(click.echo, err=True)))
+    except OSError as error:
+        raise ConfigError(f"cannot copy {archive}: {error}") from error
+
+
+def _warn_about_platform(connection: Connection, name: str, image: Image) -> None:
+    warning = connection.run(lambda client: platform_warning(client, name, image))
+    if warning:
+        click.echo(f"warning: {warning}", err=True)
 
 
 @click.command()
 @click.argument("names", nargs=-1, required=True, metavar="NAME[:TAG|@DIGEST]...")
 @click.option("--force", is_flag=True, help="Delete an image even if a workload or an old revision uses it.")
+@click.option("--imported", is_flag=True, help="Delete imported images, from the cluster and from every node.")
 @namespace_option
 @plugin_options("windlass-images")
-def delete(connection: Connection, names: Sequence[str], namespace: str, *, force: bool) -> None:
+def delete(connection: Connection, names: Sequence[str], namespace: str, *, force: bool, imported: bool) -> None:
     """Delete pushed images. A digest is deleted with all its tags, or with its last tag unless it is in use."""
+    if imported:
+        if namespace:
+            raise click.UsageError("--imported cannot be combined with --namespace")
+        for name in names:
+            for problem in connection.run(partial(delete_import, name=name, force=force)):
+                click.echo(f"warning: {problem}; the node deletes the image when it is back", err=True)
+            click.echo(f"deleted {name}")
+        return
     references = [reference_for(name, namespace, connection) for name in names]
 
     async def delete_all(client: Client) -> None:

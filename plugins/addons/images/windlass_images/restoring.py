@@ -2,6 +2,7 @@
 
 from windlass.plugin.interfaces.restore import Restore
 from windlass_images.references import PUSHED_IMAGES
+from windlass_images.server.imports import imported_name
 from windlass_images.server.kinds import reference_of
 
 
@@ -13,4 +14,6 @@ def keep(restore: Restore) -> None:
     stored = {(image["metadata"]["namespace"], image["spec"]["digest"]) for image in restore.present.of(PUSHED_IMAGES)}
     for image in restore.objects.of(PUSHED_IMAGES):
         if image["spec"].get("tag") and (image["metadata"]["namespace"], image["spec"]["digest"]) not in stored:
-            restore.warnings.append(f"the registry may have deleted the files of {reference_of(image)}; push it again")
+            imported = imported_name(image)
+            lost = f"{imported}; import it again" if imported else f"{reference_of(image)}; push it again"
+            restore.warnings.append(f"the registry may have deleted the files of {lost}")

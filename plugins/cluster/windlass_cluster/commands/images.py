@@ -3,7 +3,7 @@
 import json
 import ssl
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -18,14 +18,16 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import COMMANDS
 from windlass.cli.options import data_dir_option
 from windlass.cli.own_commands import resolve
-from windlass.errors import ConfigError, NotFoundError
+from windlass.errors import ConfigError, NotFoundError, WindlassError
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.images.platforms import choose_targets
 from windlass_cluster.images.upload import ImagesError, images_path, send_archive
 
 CONCURRENT_UPLOADS = 4
 """All uploads pass through the API server."""
 PUSHED_PATH = "/apis/images.windlass.dev/v1/namespaces/{}/pushedimages"
+IMPORTED_PATH = "/v2/_imported"
 AS_TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 UNITS = ("B", "kB", "MB", "GB", "TB")
 
@@ -70,18 +72,21 @@ def _connect(data_dir: DataDir) -> tuple[str, ssl.SSLContext]:
     return cluster.server, admin_context(data_dir)
 
 
-def _chosen_nodes(server: str, context: ssl.SSLContext, nodes: Sequence[str]) -> list[str]:
-    """Return the requested nodes, or all. Raises ImagesError for an unknown node, or if there are none."""
+def _chosen_nodes(server: str, context: ssl.SSLContext, nodes: Sequence[str]) -> dict[str, str]:
+    """Return the architectures of the requested nodes, or of all. Raises ImagesError for an unknown node, or none."""
     code, body = fetch(server, "/api/v1/nodes", context, timeout=30)
     if code != 200:
         raise ImagesError(f"cannot list the nodes: {error_message(code, body)}")
-    known = [item["metadata"]["name"] for item in json.loads(body)["items"]]
+    known = {
+        item["metadata"]["name"]: item.get("status", {}).get("nodeInfo", {}).get("architecture", "")
+        for item in json.loads(body)["items"]
+    }
     missing = [name for name in nodes if name not in known]
     if missing:
         raise ImagesError(f'node "{missing[0]}" not found; available nodes: {", ".join(known) or "none"}')
     if not known:
         raise ImagesError("the cluster has no nodes")
-    return list(dict.fromkeys(nodes)) or known
+    return {name: known[name] for name in nodes} or known
 
 
 @images.command("import")
@@ -91,11 +96,52 @@ def _chosen_nodes(server: str, context: ssl.SSLContext, nodes: Sequence[str]) ->
 def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> None:
     """Import an archive from `docker save`, or an OCI archive, on every node. Exits with 1 if a node fails.
 
+    The images stay until `images delete --imported`. Without --node, the cluster keeps a copy for the nodes that are
+    off or join later, and a node gets only the images for its architecture.
+
     Prints the names under which pods can use the images. An OCI archive that has a tag but no repository, such as
     `v1.0`, is named `import-ID:v1.0`. To choose the name, give one when saving: `oci-archive:app.tar:app:v1.0`.
     """
     server, context = _connect(data_dir)
-    chosen = _chosen_nodes(server, context, nodes)
+    architectures = _chosen_nodes(server, context, nodes)
+    targets = choose_targets(archive, architectures)
+    for warning in targets.warnings:
+        click.echo(f"warning: {warning}", err=True)
+    if nodes:
+        failed = _send_to_nodes(server, context, archive, list(architectures))
+        sys.exit(1 if failed else 0)
+    # First, because a node notes which copy the cluster has when an archive arrives.
+    problem = _store_in_cluster(archive, data_dir)
+    chosen = [*targets.matching, *targets.doubtful]
+    for node, architecture in architectures.items():
+        if node not in chosen:
+            click.echo(f"{node}: skipped, because the archive has no image for linux/{architecture}", err=True)
+    failed = _send_to_nodes(server, context, archive, chosen) if chosen else []
+    is_on_a_node = len(failed) < len(chosen)
+    if problem and (is_on_a_node or not chosen):
+        consequence = "a node that joins later, is off or loses an image will not get it"
+        click.echo(f"warning: {consequence}, because the cluster has no copy: {problem}", err=True)
+    if failed and not problem and targets.matching:
+        click.echo("a node that has failed fetches the cluster's copy as soon as it can", err=True)
+    is_lost = bool(problem) and not is_on_a_node
+    sys.exit(1 if is_lost or (failed and targets.matching) else 0)
+
+
+def _store_in_cluster(archive: Path, data_dir: DataDir) -> str:
+    """Run `images push --imported`, which belongs to an add-on. Return why the cluster has no copy, or ''."""
+    ctx = click.get_current_context()
+    push = images.get_command(ctx, "push")
+    if push is None or all(parameter.name != "imported" for parameter in push.params):
+        return "the plugin windlass-images is not loaded"
+    try:
+        ctx.invoke(push, source=str(archive), imported=True, data_dir=data_dir, kubeconfig=data_dir.kubeconfig("admin"))
+    except WindlassError as error:
+        return str(error)
+    return ""
+
+
+def _send_to_nodes(server: str, context: ssl.SSLContext, archive: Path, chosen: Sequence[str]) -> list[str]:
+    """Print each node's result, and return the nodes that have failed."""
 
     def send(node: str) -> str | ImagesError:
         try:
@@ -104,12 +150,13 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
             return error
 
     click.echo(f"sending {human_size(archive.stat().st_size)} to {', '.join(chosen)}", err=True)
-    failed = False
+    failed = []
     with ThreadPoolExecutor(CONCURRENT_UPLOADS) as pool:
         for node, outcome in zip(chosen, pool.map(send, chosen), strict=True):
-            failed = failed or isinstance(outcome, ImagesError)
+            if isinstance(outcome, ImagesError):
+                failed.append(node)
             click.echo(f"{node}: {outcome}", err=isinstance(outcome, ImagesError))
-    sys.exit(1 if failed else 0)
+    return failed
 
 
 def human_size(size: int) -> str:
@@ -134,18 +181,22 @@ def rows_of(node: str, items: Sequence[dict[str, Any]]) -> list[tuple[str, str, 
 @images.command("list")
 @node_option
 @click.option("--pushed", is_flag=True, help="List the images that were pushed to a namespace instead.")
+@click.option("--imported", is_flag=True, help="List the imported images, with the cluster's copies.")
 @click.option("-n", "--namespace", default="", help="Namespace. Implies --pushed.  [default: the context's]")
 @kubeconfig_options
 @data_dir_option
-def list_images(nodes: Sequence[str], data_dir: DataDir, *, pushed: bool, namespace: str, **access: Any) -> None:
+def list_images(
+    nodes: Sequence[str], data_dir: DataDir, *, pushed: bool, imported: bool, namespace: str, **access: Any
+) -> None:
     """List the images on every node of the local cluster. Exits with 1 if a node does not respond."""
     if pushed or namespace or any(access.values()):
-        if nodes:
-            raise click.UsageError("--node cannot be combined with the options for pushed images")
+        if nodes or imported:
+            option = "--node" if nodes else "--imported"
+            raise click.UsageError(f"{option} cannot be combined with the options for pushed images")
         _list_pushed(connect(data_dir, **access), namespace)
         return
     server, context = _connect(data_dir)
-    rows = [("NODE", "IMAGE", "ID", "SIZE")]
+    listings = {}
     failed = False
     for node in _chosen_nodes(server, context, nodes):
         code, body = fetch(server, images_path(node), context, timeout=30)
@@ -153,9 +204,32 @@ def list_images(nodes: Sequence[str], data_dir: DataDir, *, pushed: bool, namesp
             failed = True
             click.echo(f"{node}: {error_message(code, body)}", err=True)
             continue
-        rows += rows_of(node, json.loads(body)["items"])
-    _print_rows(rows)
+        listings[node] = json.loads(body)
+    if imported:
+        _list_imported(server, context, listings)
+    else:
+        rows = [row for node, listing in listings.items() for row in rows_of(node, listing["items"])]
+        _print_rows([("NODE", "IMAGE", "ID", "SIZE"), *rows])
     sys.exit(1 if failed else 0)
+
+
+def _list_imported(server: str, context: ssl.SSLContext, listings: Mapping[str, Any]) -> None:
+    code, body = fetch(server, IMPORTED_PATH, context, timeout=30)
+    if code not in (200, 404):  # without the plugin windlass-images, only the nodes have imported images
+        raise ImagesError(f"cannot list the cluster's copies: {error_message(code, body)}")
+    items = json.loads(body)["items"] if code == 200 else []
+    copies = {item["name"]: item for item in items if item["digests"]}
+    holders: dict[str, list[str]] = {name: [] for name in copies}
+    for node, listing in listings.items():
+        for name in listing.get("imported", ()):
+            holders.setdefault(name, []).append(node)
+    rows = [("IMAGE", "CLUSTER COPY", "SIZE", "NODES")]
+    for name, nodes in sorted(holders.items()):
+        stored = copies.get(name)
+        platforms = ",".join(sorted(stored["digests"])) if stored else "<none>"
+        size = human_size(stored["sizeBytes"]) if stored else "<none>"
+        rows.append((name, platforms, size, ",".join(nodes) or "<none>"))
+    _print_rows(rows)
 
 
 def _list_pushed(connection: Connection, namespace: str) -> None:

@@ -1,11 +1,13 @@
 """`windlass images`: the output for nodes that accept an archive, reject it, or do not exist."""
 
 import json
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from tests.support.command_line import run_windlass
+from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
@@ -24,11 +26,20 @@ def run(tmp_path, monkeypatch):
     answers = {"/api/v1/nodes": (200, json.dumps(NODES).encode())}
     monkeypatch.setattr(images, "fetch", lambda _server, path, _context, timeout=0: answers[path])
     (tmp_path / "app.tar").write_bytes(b"archive")
+    stored = []
+
+    def store_in_cluster(archive, _data_dir):
+        stored.append(archive)
+        return run.problem
+
+    monkeypatch.setattr(images, "_store_in_cluster", store_in_cluster)
 
     def run(*arguments):
         return run_windlass(["images", *arguments, "--data-dir", str(tmp_path)])
 
     run.answers = answers
+    run.stored = stored
+    run.problem = ""
     run.archive = str(tmp_path / "app.tar")
     return run
 
@@ -59,6 +70,7 @@ def test_every_node_gets_the_archive(run, nodes):
 def test_one_node_only(run, nodes):
     assert run("import", run.archive, "--node", "n2").stdout == "n2: app:1\n"
     assert list(nodes.sent) == ["n2"]
+    assert run.stored == []
 
 
 def test_a_failed_node_does_not_affect_the_others(run, nodes):
@@ -66,7 +78,84 @@ def test_a_failed_node_does_not_affect_the_others(run, nodes):
     done = run("import", run.archive)
     assert done.exit_code == 1
     assert done.stdout == "n2: app:1\n"
-    assert done.stderr.splitlines() == ["sending 7B to n1, n2", "n1: no space left on the node's disk"]
+    assert done.stderr.splitlines()[:2] == ["sending 7B to n1, n2", "n1: no space left on the node's disk"]
+    assert "fetches the cluster's copy" in done.stderr
+
+
+def test_an_import_without_a_copy_in_the_cluster_says_what_will_not_happen(run, nodes):
+    run.problem = "the plugin windlass-images is not loaded"
+    done = run("import", run.archive)
+    assert (done.exit_code, done.stdout) == (0, "n1: app:1\nn2: app:1\n")
+    assert "a node that joins later, is off or loses an image will not get it" in done.stderr
+    assert run.problem in done.stderr
+
+
+def program_for(architecture):
+    machine = {"amd64": 62, "arm64": 183}[architecture]
+    return layer(entry("bin/app", b"\x7fELF".ljust(18) + machine.to_bytes(2, "little"), mode=0o755))
+
+
+def import_on(run, architectures, archive, *arguments):
+    items = [
+        {"metadata": {"name": f"n{number}"}, "status": {"nodeInfo": {"architecture": architecture}}}
+        for number, architecture in enumerate(architectures, 1)
+    ]
+    run.answers["/api/v1/nodes"] = (200, json.dumps({"items": items}).encode())
+    Path(run.archive).write_bytes(archive)
+    return run("import", run.archive, *arguments)
+
+
+AMD = Saved([program_for("amd64")], architecture="amd64")
+ARM = Saved([program_for("arm64")], architecture="arm64")
+MISLABELLED = Saved([program_for("amd64")], architecture="arm64")
+
+
+@pytest.mark.parametrize(
+    ("architectures", "archive", "receivers", "warns"),
+    [
+        (["amd64", "arm64"], docker_archive(ARM), ["n2"], False),
+        (["amd64", "arm64"], oci_archive(AMD), ["n1"], False),
+        (["amd64", "arm64", "riscv64"], oci_archive(AMD, ARM), ["n1", "n2"], False),
+        (["amd64"], docker_archive(ARM), [], True),
+        (["arm64"], oci_archive(AMD), [], True),
+        (["amd64"], docker_archive(MISLABELLED), ["n1"], True),
+    ],
+    ids=["arm", "amd", "index", "from a Mac", "from a PC", "mislabelled"],
+)
+def test_a_node_gets_only_an_archive_that_it_can_run(run, nodes, architectures, archive, receivers, warns):
+    done = import_on(run, architectures, archive)
+    assert done.exit_code == 0
+    assert done.stdout.splitlines() == [f"{node}: app:1" for node in receivers]
+    assert ("warning: no node can run app:1" in done.stderr) == warns
+    assert done.stderr.count("skipped") == len(architectures) - len(receivers)
+    assert len(run.stored) == 1
+
+
+def test_a_named_node_gets_any_archive(run, nodes):
+    done = import_on(run, ["amd64"], docker_archive(ARM), "--node", "n1")
+    assert done.stdout == "n1: app:1\n"
+    assert "it is for linux/arm64, and the nodes are linux/amd64" in done.stderr
+
+
+def test_an_import_that_reaches_neither_a_node_nor_the_cluster_fails(run, nodes):
+    run.problem = "the disk is full"
+    done = import_on(run, ["amd64"], docker_archive(ARM))
+    assert done.exit_code == 1
+    assert run.problem in done.stderr
+
+
+def test_the_list_of_imported_images(run):
+    copies = [
+        {"name": "app:1", "digests": {"linux/arm64": "a", "linux/amd64": "b"}, "sizeBytes": 1500},
+        {"name": "deleted:1", "digests": {}, "sizeBytes": 0},
+    ]
+    run.answers["/v2/_imported"] = (200, json.dumps({"items": copies}).encode())
+    run.answers["/api/v1/nodes/n1/proxy/images"] = (200, b'{"items": [], "imported": ["app:1", "own:1"]}')
+    run.answers["/api/v1/nodes/n2/proxy/images"] = (200, b'{"items": []}')
+    assert [line.split() for line in run("list", "--imported").stdout.splitlines()[1:]] == [
+        ["app:1", "linux/amd64,linux/arm64", "1.5kB", "n1"],
+        ["own:1", "<none>", "<none>", "n1"],
+    ]
 
 
 @pytest.mark.parametrize(

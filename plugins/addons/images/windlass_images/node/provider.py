@@ -3,16 +3,21 @@
 import asyncio
 import shutil
 import tempfile
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from weakref import WeakValueDictionary
 
-from windlass import ApiError, NodeContext, RuntimeDriverError
+from windlass import ApiError, NodeContext, NotFoundError, RuntimeDriverError
 from windlass.aio import shielded
+from windlass.client import Client
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
-from windlass.plugin.interfaces.pulls import ImageRequest
+from windlass.plugin.interfaces.pulls import ImageRequest, ImportedImage
 from windlass.plugin.interfaces.runtime import RuntimeDriver
+from windlass_images.imported.listing import list_imports
+from windlass_images.imported.names import NAMESPACE, repository_of
+from windlass_images.node.imports import for_this_node
 from windlass_images.node.inventory import Inventory
 from windlass_images.pulling import PushedContent, PushedRepository
 from windlass_images.references import REGISTRY, PushedReference
@@ -94,6 +99,26 @@ class PushedImages:
             return await self._provide(reference, request)
         except (ApiError, OSError) as error:
             raise RegistryError(str(error)) from error
+
+    async def imported_images(self, client: Client, name: str) -> Sequence[ImportedImage]:
+        """Return the cluster's imported image of a name, or all."""
+        try:
+            return [for_this_node(stored) for stored in await list_imports(client.transport, name)]
+        except NotFoundError:
+            return []
+        except ApiError as error:
+            raise RegistryError(str(error)) from error
+
+    async def load_imported(self, image: ImportedImage, client: Client, runtime: RuntimeDriver) -> None:
+        """Import the cluster's copy of an image under its own name."""
+        repository = PushedRepository(client.transport, NAMESPACE, repository_of(image.name))
+        try:
+            async with self._pulls:
+                content = await repository.resolve(await repository.manifest(image.version))
+                self._scratch.mkdir(parents=True, exist_ok=True, mode=0o700)
+                await _Pull(image.name, content, repository, runtime, self._scratch).load(0)
+        except (ApiError, OSError) as error:
+            raise RegistryError(f"cannot get the cluster's copy of the imported image: {error}") from error
 
     async def _provide(self, reference: PushedReference, request: ImageRequest) -> str:
         repository = PushedRepository(request.client.transport, reference.namespace, reference.name)

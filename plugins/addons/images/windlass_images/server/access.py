@@ -1,25 +1,22 @@
-"""What a node may read: the images that the pods on it name, in their own namespace."""
+"""What a node may read: the images that the pods on it name, in their own namespace, and the imported ones."""
 
 from collections.abc import Iterator
 
 from windlass import UserInfo
 from windlass.objects import annotations_of
+from windlass_images.imported.names import is_imported
 from windlass_images.references import PushedReference
+from windlass_images.server.nodes import NODE_PREFIX
 from windlass_images.server.repositories import Repositories
 
-NODE_GROUP = "system:nodes"
-NODE_PREFIX = "system:node:"
 MIRROR = "kubernetes.io/config.mirror"
 CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 
 
-def is_node(user: UserInfo) -> bool:
-    """Return whether a user is a node."""
-    return NODE_GROUP in user.groups and user.name.startswith(NODE_PREFIX)
-
-
 async def node_needs(repositories: Repositories, node: UserInfo, wanted: PushedReference) -> bool:
     """Return whether a pod of a node needs a tag, a manifest or a blob."""
+    if is_imported(wanted):  # the other images of that namespace share its directory of blobs
+        return any(wanted.digest in record["spec"]["blobs"] for record in await repositories.records(wanted.name))
     named = {
         reference
         for reference in _references_on(repositories, node.name.removeprefix(NODE_PREFIX))

@@ -9,7 +9,9 @@ from typing import Any
 
 from windlass.clock import housekeeping
 from windlass.plugin.apiserver import ServerContext
+from windlass_images.imported.names import LIST_PATH
 from windlass_images.references import PUSHED_IMAGES
+from windlass_images.server.imports import ImportList
 
 DIRECTORY = "pushed-images"
 CHECK_SECONDS = 30.0
@@ -74,7 +76,7 @@ def build_routes(server: ServerContext) -> Mapping[str, object] | None:
     if server.data_dir is None:
         return None
     routes = LazyRoutes(server, server.data_dir / DIRECTORY)
-    return {"/v2": routes, "/v2/{path:path}": routes}
+    return {"/v2": routes, LIST_PATH: ImportList(server), "/v2/{path:path}": routes}
 
 
 def build_maintenance(server: ServerContext) -> LazyMaintenance | None:

@@ -17,6 +17,7 @@ from windlass.plugin.apiserver import ServerContext
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.remote import REPLICATION_SECONDS, STALL_SECONDS
 from windlass_images.server.blobs import Blobs, on_disk
+from windlass_images.server.imports import imported_name
 from windlass_images.server.kinds import reference_of
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.usage import find_references, used_records
@@ -115,6 +116,7 @@ class Maintenance:
 
     async def _collect_in(self, namespace: str, records: Sequence[Obj], age: Age) -> None:
         references = await find_references(self._server.client, namespace)
+        references |= {reference_of(record) for record in records if imported_name(record)}
         used = {record["metadata"]["name"] for record in used_records(records, references)}
         for record in records:
             with suppress(ConflictError, NotFoundError):  # it was pushed again, or another server was faster

@@ -1,6 +1,6 @@
 """The images of a namespace: their PushedImages and their blobs. The caller has authorized each operation."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,6 +11,7 @@ from windlass.clock import rfc3339
 from windlass.objects import annotations_of
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.image import digest_of
+from windlass_images.imported.names import IMPORTED_NAME, is_imported
 from windlass_images.references import PUSHED_IMAGES, PushedReference
 from windlass_images.server.blobs import Blobs, on_disk
 from windlass_images.server.catalog import Catalog
@@ -123,8 +124,11 @@ class Repositories:
         await self._replicas.replicate(self.blobs, list(sizes))
         pushed_at = rfc3339(self.server.clock.now())
         spec = {"digest": digest, "sizeBytes": total, "blobs": list(sizes), "pushedAt": pushed_at}
+        annotations = {SUBJECT: contents.subject.digest} if contents.subject else {}
+        if is_imported(reference) and IMPORTED_NAME in contents.annotations:
+            annotations[IMPORTED_NAME] = contents.annotations[IMPORTED_NAME]
         for published in dict.fromkeys((reference.pinned(digest), reference)):
-            await self._write_record(published, spec, contents.subject)
+            await self._write_record(published, spec, annotations)
         return digest
 
     async def _gather(self, contents: Contents) -> dict[str, int]:
@@ -162,11 +166,10 @@ class Repositories:
                 message = f"blob {entry.digest} has {stored[entry.digest]} bytes, but the manifest states {entry.size}"
                 raise InvalidContentError("MANIFEST_INVALID", message)
 
-    async def _write_record(self, reference: PushedReference, spec: Obj, subject: Descriptor | None) -> None:
+    async def _write_record(self, reference: PushedReference, spec: Obj, annotations: Mapping[str, str]) -> None:
         """Replace a PushedImage. That clears `unusedSince`, so a collection that is under way cannot delete it."""
         tag = {"tag": reference.tag} if reference.tag else {}
-        annotations = {SUBJECT: subject.digest} if subject else {}
-        metadata = {"name": reference.record_name, "namespace": self.namespace, "annotations": annotations}
+        metadata = {"name": reference.record_name, "namespace": self.namespace, "annotations": dict(annotations)}
         record = {"metadata": metadata, "spec": {**spec, **tag, "repository": reference.name}}
         try:
             await self.server.client.update(PUSHED_IMAGES, record)

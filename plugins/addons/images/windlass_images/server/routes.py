@@ -26,9 +26,10 @@ from windlass import (
 from windlass.errors import BadRequestError, TooManyRequestsError
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.image import digest_of
+from windlass_images.imported.names import is_imported
 from windlass_images.references import CONTENT, DIGEST, PUSHED_IMAGES, PushedReference
 from windlass_images.remote import DIGEST_HEADER, OWNER_HEADER, read_limited, repository_path, without_stalls
-from windlass_images.server.access import is_node, node_needs
+from windlass_images.server.access import node_needs
 from windlass_images.server.activation import TOKEN_PATH
 from windlass_images.server.blobs import Blobs, Upload, discard_usage, on_disk
 from windlass_images.server.errors import (
@@ -39,6 +40,7 @@ from windlass_images.server.errors import (
     body_of,
 )
 from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
+from windlass_images.server.nodes import is_node
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.repositories import Repositories
 from windlass_images.server.uploads import read_pieces, receive
@@ -330,6 +332,9 @@ class Routes:
         permission, handle = OPERATIONS[req.method, endpoint.lastgroup]
         reference = _reference_in(endpoint, is_push=permission == PUSH)
         await self._authorize(req.context.user, permission, reference)
+        if is_imported(reference) and endpoint["manifest"] and permission != PULL:
+            # It changes what a name means in every namespace, just like an archive that is sent to the nodes.
+            self._server.authorize(Attributes(req.context.user, "create", "", "v1", "nodes", "proxy"))
         repositories = await Repositories.of(self._server, self._root, reference.namespace)
         await handle(Call(req, resp, repositories, reference, endpoint["upload"]))
 

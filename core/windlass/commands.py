@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from windlass import lazy_names
 from windlass.cli.alignment import align_rows
 from windlass.cli.connection import Connection, Seconds, connect, connection_of, kubeconfig_options
+from windlass.cli.disconnects import finishing, is_disconnected
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.manifest_files import read_files
@@ -45,6 +46,8 @@ __all__ = [
     "connection_of",
     "data_dir_option",
     "echo_styled",
+    "finishing",
+    "is_disconnected",
     "is_interactive",
     "kubeconfig_options",
     "load_plugins",

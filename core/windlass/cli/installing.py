@@ -24,6 +24,7 @@ from typing import Any
 
 from packaging.utils import canonicalize_name
 
+from windlass.cli.disconnects import relayed
 from windlass.cli.install_conflicts import Changes, Conflict, find_conflicts, find_overwrites, find_side_effects
 from windlass.cli.local.output import progress, warn
 from windlass.cli.machine_plugins import MachinePlugins
@@ -258,6 +259,9 @@ def _find_uv() -> str | None:
 def run(*command: str, variables: Mapping[str, str] | None = None) -> None:
     """Run a command with additional environment variables, and exit with its code if it fails."""
     environment = {**_environment(), **(variables or {})}
-    done = subprocess.run(command, env=environment, check=False)  # noqa: S603 - the user requested it
+    with relayed(sys.stdout) as stdout, relayed(sys.stderr) as stderr:
+        done = subprocess.run(  # noqa: S603 - the user requested it
+            command, env=environment, stdout=stdout, stderr=stderr, check=False
+        )
     if done.returncode:
         sys.exit(done.returncode)

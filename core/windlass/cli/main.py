@@ -5,12 +5,14 @@ import errno
 import gc
 import sys
 from collections.abc import Callable
+from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from windlass.cli import overview
 from windlass.cli.commands.version import version
+from windlass.cli.disconnects import finishing
 from windlass.cli.hints import directory_hint
 from windlass.cli.kubectl.spelling import split_leading_options
 from windlass.cli.own_commands import FALLBACK_COMMANDS, OWN_COMMANDS, Command, resolve
@@ -28,8 +30,15 @@ if TYPE_CHECKING:
 
 ARGUMENTS = "windlass.arguments"
 COMMANDS = "windlass.plugin_commands"
+AROUND_COMMAND = "windlass.around_command"
+NOT_FINISHING = frozenset({"--help", "-h", "--dry-run", "--foreground"})
+"""With these options, a command changes nothing, or never ends."""
 BUILT_IN = "builtin:"
 """A prefix that selects the built-in command if a plugin has taken its name."""
+FILE_SYSTEM_ADVICE: dict[int | None, str] = {
+    **dict.fromkeys((errno.ENOSPC, errno.EDQUOT), "free some space, and run the command again"),
+    errno.EROFS: "mount it writable, or choose another path, as with --data-dir",
+}
 IS_LINUX = sys.platform == "linux"
 
 
@@ -56,7 +65,9 @@ class WindlassGroup(click.Group):
     def invoke(self, ctx: click.Context) -> Any:
         """Run the command."""
         try:
-            return super().invoke(ctx)
+            # Not `ctx.with_resource`: the context is closed without the exception that has the exit code.
+            with ExitStack() as ctx.meta[AROUND_COMMAND]:
+                return super().invoke(ctx)
         except click.UsageError as error:
             _, rest = split_leading_options(ctx.meta[ARGUMENTS])
             if error.ctx is not ctx:
@@ -102,13 +113,16 @@ class WindlassGroup(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Find a command. Core's own come first; `resolve_command` makes the exceptions."""
-        name = cmd_name.removeprefix(BUILT_IN)
         with seldom_collecting():
-            if own := self._own(ctx, name):
-                return resolve(own)
-            plugins = self._from_plugins(ctx)
-            found = plugins.get(name) if name == cmd_name else plugins.built_in(name)
+            found = self._find(ctx, cmd_name)
             return resolve(found) if found else None
+
+    def _find(self, ctx: click.Context, given: str) -> Command | None:
+        name = given.removeprefix(BUILT_IN)
+        if own := self._own(ctx, name):
+            return own
+        plugins = self._from_plugins(ctx)
+        return plugins.get(name) if name == given else plugins.built_in(name)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -117,9 +131,10 @@ class WindlassGroup(click.Group):
 
         Its arguments may name its plugin's directory, or name a configuration that disables it.
         """
-        if command := self._overriding(ctx, args[0]):
+        if overriding := self._overriding(ctx, args[0]):
             ctx.with_resource(unfiltered_output())
-            return args[0], command, args[1:]
+            _protect(ctx, overriding, args[1:])
+            return args[0], resolve(overriding), args[1:]
         if not IS_LINUX and not ctx.resilient_parsing and {*ctx.help_option_names}.isdisjoint(args):
             _check_portable(self._all(ctx).get(args[0].removeprefix(BUILT_IN)))
         if not (ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0])):
@@ -128,6 +143,8 @@ class WindlassGroup(click.Group):
         is_own = not name or name.startswith(BUILT_IN) or self._own(ctx, name)
         if not is_own and not self._from_plugins(ctx).is_built_in(args[0]):
             ctx.with_resource(unfiltered_output())
+        if name:
+            _protect(ctx, self._find(ctx, name), rest)
         return name, command, rest
 
     def _own(self, ctx: click.Context, name: str) -> Command | None:
@@ -136,7 +153,7 @@ class WindlassGroup(click.Group):
             return FALLBACK_COMMANDS[name]
         return OWN_COMMANDS.get(name)
 
-    def _overriding(self, ctx: click.Context, name: str) -> click.Command | None:
+    def _overriding(self, ctx: click.Context, name: str) -> Command | None:
         """Return a third party's command that has the name of a newer built-in one."""
         if name.startswith(BUILT_IN) or is_reserved("commands", name):
             return None
@@ -148,7 +165,7 @@ class WindlassGroup(click.Group):
             return None
         advice = f"run `windlass {BUILT_IN}{name}` for that one"
         click.echo(f"warning: plugin {owned.owner} overrides the built-in command {name}; {advice}", err=True)
-        return resolve(owned.value)
+        return owned.value
 
     def _all(self, ctx: click.Context) -> dict[str, Command]:
         """Return the cluster manager's commands, core's own, then those of the other plugins."""
@@ -170,6 +187,18 @@ class WindlassGroup(click.Group):
             ctx.meta[COMMANDS] = PluginCommands(ctx.meta.get(ARGUMENTS, ()))
         found: PluginCommands = ctx.meta[COMMANDS]
         return found
+
+
+def _protect(ctx: click.Context, command: Command | None, arguments: list[str]) -> None:
+    """Let a command outlast its terminal and its reader, if its registration requests that."""
+    if not isinstance(command, CommandRegistration) or AROUND_COMMAND not in ctx.meta:
+        return
+    _, words = split_leading_options(arguments)
+    finishes = command.finishes
+    if not isinstance(finishes, bool):
+        finishes = bool(words) and words[0] in finishes
+    if finishes and NOT_FINISHING.isdisjoint(arguments):
+        ctx.meta[AROUND_COMMAND].enter_context(finishing())
 
 
 def _check_portable(command: Command | None) -> None:
@@ -211,7 +240,7 @@ def main(run: Callable[..., Any] = cli.main) -> None:
             report("\n".join([f"windlass: {error}", *hints]), err=True)
             sys.exit(1)
         except OSError as error:
-            if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            if error.errno not in FILE_SYSTEM_ADVICE:
                 raise
-            click.echo(f"windlass: {error}; free some space, and run the command again", err=True)
+            click.echo(f"windlass: {error}; {FILE_SYSTEM_ADVICE[error.errno]}", err=True)
             sys.exit(1)

@@ -8,11 +8,16 @@ from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.registration import CommandGroup, CommandRegistration
 
 Command = click.Command | CommandRegistration
+FINISHING: dict[str, bool | tuple[str, ...]] = {
+    **dict.fromkeys(("apply", "delete", "up", "down", "restart"), True),
+    "plugins": ("install", "uninstall", "new"),
+}
 
 
 def _own(group: CommandGroup, name: str, module: str, summary: str) -> dict[str, CommandRegistration]:
     target = f"windlass.cli.commands.{module}:{name}"
-    return {name: CommandRegistration(name, target, summary, group, needs_linux=module == "control_plane")}
+    needs_linux = module == "control_plane"
+    return {name: CommandRegistration(name, target, summary, group, needs_linux, FINISHING.get(name, False))}
 
 
 OWN_COMMANDS = {

@@ -1,8 +1,10 @@
 """Questions to the user. Standard input decides whether there is a user: redirecting the output is not consent."""
 
+import errno
 import os
 import signal
 import sys
+import termios
 import threading
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stderr, suppress
@@ -45,7 +47,12 @@ def prompt_secret(label: str, *, twice: bool = False) -> str:
 @contextmanager
 def _asking() -> Iterator[None]:
     with _screen() as screen, redirect_stderr(screen), _interruptible():
-        yield
+        try:
+            yield
+        except (OSError, termios.error) as error:
+            if error.args[0] != errno.EIO:
+                raise
+            raise click.Abort from None  # the terminal has hung up
 
 
 def _screen() -> AbstractContextManager[TextIO]:

@@ -23,6 +23,7 @@ LABEL_STYLES = {"windlass": "red", "error": "red", "warning": "yellow", "hint": 
 _SURROGATES = re.compile(r"[\ud800-\udfff]")
 """In the C locale, Python writes these as raw bytes, which can form a control character."""
 _LABEL = re.compile(rf"^( *(?:{'|'.join(LABEL_STYLES)}):)", re.MULTILINE)
+_remembered_terminals: list[TextIO] = []
 
 
 def escaped(text: str) -> str:
@@ -36,7 +37,19 @@ def _as_escape(found: re.Match[str]) -> str:
 
 def is_terminal(stream: TextIO | None) -> bool:
     """Return whether a standard stream is a terminal. It is None if the process started with it closed."""
-    return stream is not None and stream.isatty()
+    return stream is not None and (stream.isatty() or _unfiltered(stream) in _remembered_terminals)
+
+
+@contextmanager
+def remembered_terminals() -> Iterator[None]:
+    """Let `is_terminal` stay true after a hang-up. A command would otherwise skip a question, as for a script."""
+    count = len(_remembered_terminals)
+    streams = [stream for stream in (sys.stdin, sys.stdout, sys.stderr) if is_terminal(stream)]
+    _remembered_terminals.extend(map(_unfiltered, streams))
+    try:
+        yield
+    finally:
+        del _remembered_terminals[count:]
 
 
 class _Filter:

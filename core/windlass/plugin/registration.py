@@ -38,6 +38,9 @@ class CommandRegistration:
 
     `target` is `module:attribute`. `summary` is the command's line in `--help`, under the heading of its `group`.
     With `needs_linux`, as for all daemons, running it on another system is an error.
+
+    A command that changes something sets `finishes`, and then runs within `windlass.commands.finishing`, except with
+    `--dry-run` or `--foreground`. A group gives the names of such subcommands, or True for all.
     """
 
     name: str
@@ -45,6 +48,7 @@ class CommandRegistration:
     summary: str
     group: CommandGroup = "plugins"
     needs_linux: bool = False
+    finishes: bool | tuple[str, ...] = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,18 +2,26 @@
 
 from windlass import CommandRegistration
 
+FINISHING: dict[str, bool | tuple[str, ...]] = {
+    **dict.fromkeys(("create", "delete", "scale"), True),
+    "rollout": ("pause", "resume", "restart", "undo"),
+}
+"""The commands for applications that change something; see `CommandRegistration.finishes`."""
+
 
 def _command(name: str, target: str, summary: str) -> CommandRegistration:
-    return CommandRegistration(name, f"windlass_cli.commands.{target}", summary, "applications")
+    path = f"windlass_cli.commands.{target}"
+    return CommandRegistration(name, path, summary, "applications", finishes=FINISHING.get(name, False))
 
 
 def _node_command(name: str, target: str, summary: str) -> CommandRegistration:
-    return CommandRegistration(name, f"windlass_cli.commands.{target}", summary, "cluster")
+    return CommandRegistration(name, f"windlass_cli.commands.{target}", summary, "cluster", finishes=True)
 
 
 def _core_command(name: str, summary: str) -> CommandRegistration:
     """Register a command that core also offers alone, so that it is blocked and disabled like the others."""
-    return CommandRegistration(name, f"windlass.cli.commands.{name}:{name}", summary, "applications")
+    path = f"windlass.cli.commands.{name}:{name}"
+    return CommandRegistration(name, path, summary, "applications", finishes=FINISHING.get(name, False))
 
 
 COMMANDS = [

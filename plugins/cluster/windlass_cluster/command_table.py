@@ -4,10 +4,20 @@ from windlass import CommandRegistration
 
 PORTABLE = frozenset({"token", "config", "images"})
 """The commands that do not need a cluster on this machine."""
+FINISHING: dict[str, bool | tuple[str, ...]] = {
+    **dict.fromkeys(("up", "down", "restart", "upgrade", "join", "convert", "demote", "remove", "service"), True),
+    **dict.fromkeys(("hello", "backup", "restore", "recover", "encrypt-secrets", "reset-identity"), True),
+    "token": ("create", "delete"),
+    "images": ("import", "build", "push", "login", "delete"),
+    "host": ("cut", "heal", "start", "stop"),
+    "rotate-ca": ("start", "finish"),
+}
+"""The commands that change something; see `CommandRegistration.finishes`."""
 
 
 def _command(name: str, target: str, summary: str) -> CommandRegistration:
-    return CommandRegistration(name, f"windlass_cluster.commands.{target}", summary, "cluster", name not in PORTABLE)
+    path = f"windlass_cluster.commands.{target}"
+    return CommandRegistration(name, path, summary, "cluster", name not in PORTABLE, FINISHING.get(name, False))
 
 
 COMMANDS = [

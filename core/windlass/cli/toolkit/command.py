@@ -4,9 +4,7 @@ It accepts kubectl's spellings of options, and exits quietly when it is interrup
 """
 
 import functools
-import os
 import signal
-import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -14,6 +12,7 @@ import click
 
 from windlass import NotFoundError, WindlassError
 from windlass.cli.connection import connection_of, kubeconfig_options
+from windlass.cli.disconnects import discard_disconnected_output
 from windlass.cli.hints import directory_hint
 from windlass.cli.kubectl.spelling import KubectlCommand
 from windlass.cli.manifest_files import path_options
@@ -48,8 +47,7 @@ class ScopedCommand(KubectlCommand):
         except KeyboardInterrupt:
             ctx.exit(KILLED_BY + signal.SIGINT)
         except BrokenPipeError:
-            # Python flushes stdout at exit, which would fail again.
-            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+            discard_disconnected_output()
             ctx.exit(KILLED_BY + signal.SIGPIPE)
         except WindlassError as error:
             report(error)

@@ -4,6 +4,10 @@ from windlass import CommandRegistration
 
 COMMANDS = [
     CommandRegistration(
-        "volumes", "windlass_backups.commands.group:volumes", "Back up, restore and move volumes.", "applications"
+        "volumes",
+        "windlass_backups.commands.group:volumes",
+        "Back up, restore and move volumes.",
+        "applications",
+        finishes=("backup", "restore", "restore-cluster", "move", "discard", "repository", "take-over"),
     )
 ]

@@ -17,5 +17,6 @@ COMMANDS = [
         "windlass_history.commands:erase_history",
         "Erase the records and logs of deleted pods.",
         "cluster",
+        finishes=True,
     ),
 ]

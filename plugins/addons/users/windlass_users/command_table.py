@@ -2,4 +2,8 @@
 
 from windlass import CommandRegistration
 
-COMMANDS = [CommandRegistration("users", "windlass_users.commands:users", "Add, list and remove users.", "cluster")]
+COMMANDS = [
+    CommandRegistration(
+        "users", "windlass_users.commands:users", "Add, list and remove users.", "cluster", finishes=("add", "remove")
+    )
+]

@@ -10,6 +10,7 @@ from windlass import WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
+from windlass.commands import finishing
 from windlass.objects import annotations_of
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.docker_holds import until_released
@@ -40,6 +41,7 @@ from windlass_compose.translation.names import namespace_of
 )
 @services_argument
 @click.pass_obj
+@finishing()
 def down_command(
     target: Target, names: Sequence[str], timeout: int | None, rmi: str | None, *, volumes: bool, remove_orphans: bool
 ) -> None:
@@ -66,6 +68,7 @@ def down_command(
 @ignored("-f --force")
 @services_argument
 @click.pass_obj
+@finishing()
 def rm_command(target: Target, names: Sequence[str], *, stops: bool, volumes: bool) -> None:
     """Remove stopped services. Their named volumes are kept."""
     click.get_current_context().with_resource(target.locked(names))

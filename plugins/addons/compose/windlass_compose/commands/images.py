@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from windlass.client import Client
+from windlass.commands import finishing
 from windlass_compose.commands.deployment import changed, with_dependencies
 from windlass_compose.commands.exec import variables_of
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
@@ -25,6 +26,7 @@ from windlass_compose.shared_images import pull_policy
 @ignored("--policy", has_value=True)
 @services_argument
 @click.pass_obj
+@finishing()
 def pull_command(
     target: Target, names: Sequence[str], *, include_deps: bool, ignore_pull_failures: bool, ignore_buildable: bool
 ) -> None:
@@ -77,6 +79,7 @@ def _pull(target: Target, names: Sequence[str]) -> None:
 @rejected("--push", "the images are pushed to the cluster; for another registry, use `docker compose build --push`")
 @services_argument
 @click.pass_obj
+@finishing()
 def build_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     """Build the images of services, and push them to the cluster."""
     target.named = names

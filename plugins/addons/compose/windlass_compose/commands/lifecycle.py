@@ -13,6 +13,7 @@ import click
 from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
+from windlass.commands import finishing
 from windlass.objects import annotations_of
 from windlass_compose.commands import waiting
 from windlass_compose.commands.data_checks import check_not_moved, check_unsaved
@@ -56,6 +57,7 @@ NODE_SECONDS = 120
 @timeout_option
 @services_argument
 @click.pass_obj
+@finishing()
 def stop_command(target: Target, names: Sequence[str], timeout: int | None) -> None:
     """Stop services. They stay stopped after a reboot."""
     with target.locked(names):
@@ -70,6 +72,7 @@ def stop_command(target: Target, names: Sequence[str], timeout: int | None) -> N
 @ignored("--remove-orphans")
 @services_argument
 @click.pass_obj
+@finishing()
 def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
     """Stop services without waiting for them to exit."""
     if signal.upper().removeprefix("SIG") not in ("KILL", "9"):
@@ -86,6 +89,7 @@ def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
 @wait_timeout_option
 @services_argument
 @click.pass_obj
+@finishing()
 def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_timeout: int) -> None:
     """Start services that were stopped or have exited, and their dependencies."""
     with target.locked(names):
@@ -124,6 +128,7 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
 @timeout_option
 @services_argument
 @click.pass_obj
+@finishing()
 def restart_command(target: Target, names: Sequence[str], timeout: int | None, *, no_deps: bool) -> None:
     """Replace the containers of services, without reading changes of the file."""
     with target.locked(names):

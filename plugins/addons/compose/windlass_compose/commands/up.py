@@ -13,6 +13,7 @@ import click
 from windlass import Obj
 from windlass.apis.resources import PODS
 from windlass.client import Client
+from windlass.commands import finishing
 from windlass.objects import annotations_of
 from windlass.plugin.formats import Conversion
 from windlass_compose.commands import deployment, waiting
@@ -241,19 +242,21 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     kept = {service.key for service in target.services(chosen)} if given["no_recreate"] else set()
     create_unused_volumes(target, named, [name for name in chosen if object_name(name) not in kept])
     if given["no_start"]:
-        up.apply()
-        create_volumes(target, chosen)
-        until_held(target)
+        with finishing():
+            up.apply()
+            create_volumes(target, chosen)
+            until_held(target)
         return
     if not (given["detach"] or given["wait"]):
         shown = given["attach"] or (chosen if given["attach_dependencies"] else named)
         shown = [name for name in shown if project.model["services"].get(name, {}).get("attach", True)]
         sys.exit(_attached(up, [name for name in shown if name not in given["no_attach"]], given))
-    up.apply()
-    if given["wait"]:
-        target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, given["wait_timeout"]))
-    else:
-        target.scope.run(lambda client: waiting.until_started(client, target, chosen))
+    with finishing():
+        up.apply()
+        if given["wait"]:
+            target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, given["wait_timeout"]))
+        else:
+            target.scope.run(lambda client: waiting.until_started(client, target, chosen))
 
 
 @click.command("create")
@@ -317,7 +320,8 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     # As in Compose, the dependencies of named services keep running. The log of an attached one would never end.
     stopped = {*(target.named or up.names), *shown, *filter(None, [source])}
     earlier = [pod for pod in target.objects([PODS]) if pod["status"].get("phase") != "Pending"]
-    up.apply()
+    with finishing():
+        up.apply()
     logs = Logs(target, target.services(shown) if shown else [], {"tailLines": "0"}, given)
     exited: dict[str, Container] = {}
 

@@ -89,7 +89,7 @@ def down(  # noqa: PLR0913 - one per option
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
     elif cluster is not None and not (keep_pods or yes):
-        _confirm_in_project_directory()
+        _warn_in_project_directory()
     if cluster is not None:
         wait_for_restarts(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
@@ -113,15 +113,14 @@ def _has_user() -> bool:
     return is_interactive() and is_terminal(sys.stderr)
 
 
-def _confirm_in_project_directory() -> None:
-    """Warn a user who may mean to stop only the project in the working directory. Raises Abort if they decline."""
+def _warn_in_project_directory() -> None:
+    """Warn a user who may mean to stop only the project in the working directory.
+
+    This is no question, because nothing is deleted, and a script under `ssh -t` has a terminal too.
+    """
     advice = directory_hint("down")
-    if not advice:
-        return
-    warn(f"this stops every project on the machine; {advice}")
-    if _has_user():
-        click.echo("--yes skips this question.", err=True)
-        confirm("Stop the cluster?")
+    if advice:
+        warn(f"this stops every project on the machine, until `windlass up`; {advice}")
 
 
 def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:

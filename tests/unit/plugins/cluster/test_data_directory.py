@@ -107,17 +107,16 @@ def test_purge_does_not_ask_a_script(data_dir, with_volumes, option, redirect):
     assert (session.exit_code, data_dir.root.exists()) == (0, False)
 
 
-def test_down_asks_in_the_directory_of_a_compose_project(data_dir, tmp_path, monkeypatch):
+def test_down_only_warns_in_the_directory_of_a_compose_project(data_dir, tmp_path, monkeypatch):
     (tmp_path / "compose.yaml").touch()
     monkeypatch.chdir(tmp_path)
     line = f"down --data-dir {data_dir.root}"
-    question = "Stop the cluster? [y/N]: "
-    declined = on_terminal(line, (question, "n\n"))
-    assert declined.screen.endswith(f"`windlass compose down`\n--yes skips this question.\n{question}n\nAborted!\n")
-    assert "Windlass is down" in on_terminal(line, (question, "y\n")).screen
-    assert "Windlass is down" in on_terminal(f"{line} --yes").screen
-    assert "Windlass is down" in on_terminal(line, redirect=("stderr",)).screen
-    assert "Windlass is down" in run_windlass(line).stdout
+    session = on_terminal(line)
+    assert session.screen.endswith("`windlass compose down`\nWindlass is down\n")
+    assert "until `windlass up`" in session.screen
+    assert session.exit_code == 0
+    assert on_terminal(f"{line} --yes").screen == "Windlass is down\n"
+    assert "`windlass compose down`" in run_windlass(line).stderr
 
 
 def test_purge_names_the_data_that_it_leaves(data_dir, tmp_path):

@@ -148,6 +148,9 @@ def _machine(
     yield network.check_ports(cluster, running)
     yield network.check_dns()
     yield host.check_disk(data_dir.root)
+    mount_problem = host.check_mount(data_dir.root)
+    if mount_problem:
+        yield mount_problem
 
 
 def _own_addresses(cluster: Cluster | None, nodes: Sequence[Obj]) -> set[str]:

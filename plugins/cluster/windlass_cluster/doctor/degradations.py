@@ -9,10 +9,13 @@ from windlass.cli.local.output import warn
 from windlass.cli.local.preflight import is_local_address, is_loopback
 from windlass.files import write_atomically
 from windlass.plugin.hostfs.privileges import Ability, can
+from windlass.plugin.interfaces.prerequisites import Level
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.doctor import host
 from windlass_cluster.encryption.host import advice
 from windlass_cluster.expiry import REJOIN
+from windlass_cluster.joining.machine import Machine
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers
@@ -22,9 +25,21 @@ AUTO_WARNING = "auto-warning"
 
 
 def report_degradations(cluster: Cluster, data_dir: DataDir) -> None:
-    """Print a warning for each degradation."""
-    for message in of_cluster(cluster, data_dir, read_nodes(cluster, data_dir)):
+    """Print a warning for each degradation, and for what the machine lacks."""
+    for message in (*of_cluster(cluster, data_dir, read_nodes(cluster, data_dir)), *of_machine(cluster, data_dir)):
         warn(message)
+
+
+def of_machine(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
+    """Describe the findings of `windlass doctor` with which a Node is Ready, but fails some or all of its pods."""
+    if not cluster.has_agents or cluster.runtime == "hollow" or not can(Ability.CONTAINERS):
+        return
+    for finding in (host.check_kernel(), host.check_cgroups(), host.check_mount(data_dir.root)):
+        if finding and finding.level is not Level.OK:
+            yield f"{finding.detail}; {finding.fix}"
+    disk = host.check_disk(data_dir.root)
+    if disk.level is Level.FAILED:
+        yield f"{disk.detail} by default; {disk.fix}"
 
 
 def of_cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> list[str]:
@@ -32,11 +47,13 @@ def of_cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> lis
     return [*of_options(cluster, data_dir), *of_nodes(nodes), *advice(cluster, nodes)]
 
 
-def lost_address(cluster: Cluster) -> str:
+def lost_address(cluster: Cluster, data_dir: DataDir) -> str:
     """Return what to do if the machine no longer has the Node address that was chosen for it, else ''."""
     if cluster.nodes or cluster.auto_node_ip or is_local_address(cluster.node_ip):
         return ""
     fix = REJOIN if cluster.joined else "run `windlass down` and `windlass up --node-ip ADDRESS`"
+    if cluster.joined and Machine.load(data_dir).follows_address:
+        fix = "run `windlass up`"
     return f"this machine no longer has the Node address {cluster.node_ip}. To use its new one, {fix}"
 
 
@@ -51,7 +68,7 @@ def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: "Drivers") -
 
 def of_options(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
     """Describe what the cluster lacks because of its runtime and its Node address."""
-    problem = lost_address(cluster)
+    problem = lost_address(cluster, data_dir)
     if problem:
         yield problem
     note = data_dir.run / AUTO_WARNING

@@ -23,6 +23,8 @@ MODULE_PACKAGES = {
 """Other distributions have all modules in the kernel's own package."""
 CONTROLLERS = ("cpu", "memory", "pids")
 CGROUP_ROOT = Path("/sys/fs/cgroup")
+PI_COMMAND_LINE = Path("/boot/firmware/cmdline.txt")
+"""Raspberry Pi OS turns the memory controller off by default."""
 EVICTION_FREE_PERCENT = 10
 IMAGE_GC_FREE_PERCENT = 15
 COMMAND_SECONDS = 30
@@ -83,15 +85,33 @@ def check_cgroups(root: Path = CGROUP_ROOT) -> Finding:
     if missing:
         detail = f"cgroup v{version} lacks the controllers {', '.join(missing)}: pods cannot set such limits"
         options = " ".join(f"cgroup_enable={name}" for name in missing)
-        return Finding(Level.WARNING, "cgroups", detail, f"add `{options}` to the kernel command line and reboot")
+        place = f" in {PI_COMMAND_LINE}" if PI_COMMAND_LINE.exists() else ""
+        fix = f"add `{options}` to the kernel command line{place} and reboot"
+        return Finding(Level.WARNING, "cgroups", detail, fix)
     return Finding(Level.OK, "cgroups", f"cgroup v{version} with {', '.join(CONTROLLERS)}")
+
+
+def check_mount(data_dir: Path) -> Finding | None:
+    """Return what is wrong with the mount options of the data directory's file system, if anything."""
+    path = _existing(data_dir)
+    flags = os.statvfs(path).f_flag
+    if flags & os.ST_RDONLY:
+        return Finding(Level.FAILED, "disk", f"{path} is read-only", "mount it writable, or use --data-dir")
+    if flags & os.ST_NOEXEC:
+        detail = f"{path} is mounted noexec: pods cannot run programs from their volumes"
+        return Finding(Level.WARNING, "disk", detail, "mount it with `exec`, or use --data-dir")
+    return None
+
+
+def _existing(path: Path) -> Path:
+    return next(ancestor for ancestor in (path, *path.parents) if os.access(ancestor, os.F_OK))
 
 
 def check_disk(data_dir: Path) -> Finding:
     """Check the free space of the data directory's file system against the host agent's default thresholds."""
-    path = next(ancestor for ancestor in (data_dir, *data_dir.parents) if os.access(ancestor, os.F_OK))
+    path = _existing(data_dir)
     usage = shutil.disk_usage(path)
-    percent = 100 * usage.free / usage.total
+    percent = 100 * usage.free / usage.total if usage.total else 100  # ramfs has no size
     detail = f"{usage.free / 1e9:.1f} GB ({percent:.0f}%) free at {path}"
     fix = "free some space, or use --data-dir"
     if percent < EVICTION_FREE_PERCENT:

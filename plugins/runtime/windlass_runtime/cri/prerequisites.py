@@ -14,6 +14,7 @@ from windlass_hostlib.hostnet.tools import find_tool
 from windlass_oci.registries.checks import check_settings
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import cni, containerd
+from windlass_runtime.machine_faults import check_executable
 
 VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
 """The variable that crictl reads too."""
@@ -56,6 +57,7 @@ def _check_containerd(context: PrerequisitesContext, registries: RegistrySetting
         yield failure(f"containerd needs {lacking(Ability.CONTAINERS)}", f"{remedy()}, {OR_SIMULATE}")
     if found := sorted(MOUNT_OPTION_SYNTAX.intersection(str(context.state_dir))):
         yield failure(f"containerd cannot keep images in a path with {found[0]!r}", "use another --data-dir")
+    yield from check_executable(context, "containerd")
     for name, handler in context.config.get("handlers", {}).items():
         program = containerd.program_of(handler)
         if not find_tool(program):

@@ -1,11 +1,14 @@
 """What the docker runtime needs: the machine's daemon, or on a simulated host a daemon of its own."""
 
+import json
 import os
 import shutil
 import socket
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from functools import cache, partial
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
@@ -20,18 +23,19 @@ from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Pre
 from windlass_oci.registries.checks import check_docker
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.docker.cdi import check_cdi, files_with_hooks
+from windlass_runtime.docker.daemon_fit import check_fit
 
 CHECK = "docker"
 VARIABLE = "DOCKER_HOST"
 DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
-ANY_API_VERSION = "1.41"
 
 # The second is below that of the process runtime, and above the hollow one's.
 AUTO_PRIORITY = 30
-PRIORITY_WITHOUT_GPUS = 15
+PRIORITY_WHEN_LIMITED = 15
 
 CONNECT_SECONDS = 1
 INFO_SECONDS = 30
+QUICK_INFO_SECONDS = 3
 AS_ROOT = "run the command with sudo (the docker group is not enough), or use --runtime hollow to simulate containers"
 MOUNT_OPTION_SYNTAX = frozenset(',"\\')
 """dockerd puts its data directory into overlayfs' options without escaping these."""
@@ -58,11 +62,18 @@ def _priority(endpoint: str, context: PrerequisitesContext) -> int:
     if obstacle:
         _warn_once(f"--runtime auto avoids Docker: {obstacle}")
         return 0
-    if files := files_with_hooks(context.cdi_directories):
-        with suppress(OSError):  # the check reports it
-            if problem := next(check_cdi(_read_info(endpoint), files), None):
-                click.echo(f"warning: --runtime auto avoids Docker: {problem.detail}", err=True)
-                return PRIORITY_WITHOUT_GPUS
+    try:
+        info = _read_info(endpoint, QUICK_INFO_SECONDS)
+    except OSError:  # the check or the agent reports it
+        return AUTO_PRIORITY
+    # `join` does not know yet whether its cluster has a pod network, so a warning counts too.
+    for finding in check_fit(info, _listener(endpoint) or 0, context):
+        if finding.level in (Level.WARNING, Level.FAILED):
+            _warn_once(f"--runtime auto avoids Docker: {finding.detail}")
+            return PRIORITY_WHEN_LIMITED
+    if problem := next(check_cdi(info, files_with_hooks(context.cdi_directories)), None):
+        click.echo(f"warning: --runtime auto avoids Docker: {problem.detail}", err=True)
+        return PRIORITY_WHEN_LIMITED
     return AUTO_PRIORITY
 
 
@@ -76,20 +87,20 @@ def _why_no_pod_network(endpoint: str) -> str:
     missing = lacking(Ability.POD_NETWORK | Ability.TRACE)
     if missing:
         return f"without {missing}, its pods would have no network"
-    if _is_in_other_pid_namespace(endpoint):
+    if _listener(endpoint) == 0:
         return "the daemon runs outside this container, so its pods would have no network"
     return ""
 
 
-def _is_in_other_pid_namespace(endpoint: str) -> bool:
+def _listener(endpoint: str) -> int | None:
+    """Return the ID of the process that listens: 0 if it is in another PID namespace, and None if it is unknown."""
     if not endpoint.startswith("unix://"):
-        return False
+        return None
     with suppress(OSError), socket.socket(socket.AF_UNIX) as probe:
         probe.settimeout(CONNECT_SECONDS)
         probe.connect(endpoint.removeprefix("unix://"))
-        # The credentials start with the process ID, which is 0 for a process that is not visible from here.
-        return probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED) == 0
-    return False
+        return probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED)  # the credentials start with the process ID
+    return None
 
 
 def _connection_error(endpoint: str) -> OSError | None:
@@ -134,40 +145,55 @@ def _check_daemon(endpoint: str, context: PrerequisitesContext) -> Iterator[Find
         fix = AS_ROOT if os.geteuid() else f"{remedy()}, or use --runtime hollow to simulate containers"
         yield Finding(Level.FAILED, CHECK, detail, fix)
     else:
-        files = files_with_hooks(context.cdi_directories)
-        if files or context.thorough or context.image_registries:
-            # The shell's proxy is no reason to expect one in the daemon.
-            yield from _inspect(endpoint, RegistrySettings.from_config(context, {}), files)
+        yield from _inspect(endpoint, context)
 
 
-def _read_info(endpoint: str) -> dict[str, Any]:
-    """Return the daemon's `GET /info`. Raises OSError."""
-    from docker import APIClient  # noqa: PLC0415 - see `_connection_error`
-    from docker.errors import DockerException  # noqa: PLC0415
-
+def _inspect(endpoint: str, context: PrerequisitesContext) -> Iterator[Finding]:
+    cdi_files = files_with_hooks(context.cdi_directories)
+    needs_settings = bool(cdi_files or context.thorough or context.image_registries)
     try:
-        # Left to find the version itself, the client would send a request through the shell's proxy, if there is one.
-        with closing(APIClient(endpoint, ANY_API_VERSION, INFO_SECONDS)) as first:
-            first.trust_env = False
-            version = first.version(api_version=False)["ApiVersion"]
-        with closing(APIClient(endpoint, version, INFO_SECONDS)) as client:
-            client.trust_env = False
-            return dict(client.info())
-    except (DockerException, KeyError) as error:
-        raise OSError(error) from error
-
-
-def _inspect(endpoint: str, registries: RegistrySettings, cdi_files: list[Path]) -> list[Finding]:
-    try:
-        info = _read_info(endpoint)
+        info = _read_info(endpoint, INFO_SECONDS if needs_settings else QUICK_INFO_SECONDS)
     except OSError as error:
-        return [Finding(Level.FAILED, CHECK, f"{endpoint}: {error}", "check the daemon with `docker info`")]
-    if "name=rootless" in (info.get("SecurityOptions") or ()):
-        fix = f"use the system's daemon (unset {VARIABLE}), or use --runtime process"
-        detail = "the daemon is rootless, so its containers cannot join the pod network"
-        return [Finding(Level.FAILED, CHECK, detail, fix)]
-    detail = f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}"
-    return [Finding(Level.OK, CHECK, detail), *check_docker(registries, info), *check_cdi(info, cdi_files)]
+        if needs_settings:  # otherwise the agent waits for a daemon that is still starting
+            yield Finding(Level.FAILED, CHECK, f"{endpoint}: {error}", "check the daemon with `docker info`")
+        return
+    findings = list(check_fit(info, _listener(endpoint) or 0, context))
+    yield from findings
+    if needs_settings and all(finding.level is not Level.FAILED for finding in findings):
+        yield Finding(Level.OK, CHECK, f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}")
+        # The shell's proxy is no reason to expect one in the daemon.
+        yield from check_docker(RegistrySettings.from_config(context, {}), info)
+        yield from check_cdi(info, cdi_files)
+
+
+def _read_info(endpoint: str, timeout_seconds: float) -> dict[str, Any]:
+    """Return the daemon's `GET /info`, without the SDK; see `_connection_error`. Raises OSError."""
+    try:
+        with closing(_connect(endpoint, timeout_seconds)) as connection:
+            connection.request("GET", "/info")  # without a version, the daemon uses its newest
+            response = connection.getresponse()
+            body = response.read()
+        if response.status != HTTPStatus.OK:
+            raise OSError(f"status {response.status}: {body.decode(errors='replace').strip()}")
+        return dict(json.loads(body))
+    except (HTTPException, TypeError, ValueError) as error:
+        raise OSError(f"invalid response: {error}") from error
+
+
+def _connect(endpoint: str, timeout_seconds: float) -> HTTPConnection:
+    if not endpoint.startswith("unix://"):
+        address = urlsplit(endpoint)
+        kind = HTTPSConnection if address.scheme == "https" else HTTPConnection
+        return kind(address.netloc, timeout=timeout_seconds)
+    connection = HTTPConnection("localhost")
+    connection.sock = socket.socket(socket.AF_UNIX)
+    connection.sock.settimeout(timeout_seconds)
+    try:
+        connection.sock.connect(endpoint.removeprefix("unix://"))
+    except OSError:
+        connection.close()
+        raise
+    return connection
 
 
 def _check_dockerd(state_dir: Path) -> Iterator[Finding]:

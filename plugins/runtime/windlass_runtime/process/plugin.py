@@ -9,6 +9,7 @@ from marshmallow import Schema, fields, validate
 from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
 from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass_runtime.machine_faults import check_executable
 
 windlass_hookspec_versions = (1,)
 
@@ -66,14 +67,16 @@ def _check(context: PrerequisitesContext) -> Iterable[Finding]:
     from windlass_runtime.process import isolation  # noqa: PLC0415 - only where it runs
 
     driver_state = context.data_dir / "agent" / context.node_name / "process"
-    if context.config.get("isolated", isolation.is_default(driver_state)) and not can(Ability.CONTAINERS):
+    is_isolated = context.config.get("isolated", isolation.is_default(driver_state))
+    if is_isolated and not can(Ability.CONTAINERS):
         detail = f"this node isolates its containers, which needs {lacking(Ability.CONTAINERS)}"
         return [Finding(Level.FAILED, "process", detail, f"{remedy()}. {isolation.PLAIN_PROCESSES}")]
+    findings = list(check_executable(context, "process")) if is_isolated else []
     if not (context.thorough or context.image_registries):
-        return ()
+        return findings
     from windlass_runtime.process.images.checks import check_pulls  # noqa: PLC0415 - most starts have nothing to check
 
-    return check_pulls(context)
+    return [*findings, *check_pulls(context)]
 
 
 def _prerequisites(context: PrerequisitesContext) -> Prerequisites:

@@ -71,8 +71,10 @@ def test_doctor_warns_only_where_docker_needs_cdi(tmp_path):
 def test_auto_prefers_the_process_runtime_to_a_docker_without_gpus(tmp_path, monkeypatch, capsys, has_cdi):
     (tmp_path / "nvidia.yaml").write_text("hookName: createContainer")
     monkeypatch.setattr(prerequisites, "_connection_error", lambda _: None)
-    monkeypatch.setattr(prerequisites, "_read_info", lambda _: {"CDISpecDirs": [str(tmp_path)] * has_cdi})
+    monkeypatch.setattr(prerequisites, "_read_info", lambda *_: {"CDISpecDirs": [str(tmp_path)] * has_cdi})
+    monkeypatch.setattr(prerequisites, "_listener", lambda _: None)
     context = SimpleNamespace(config={}, simulated=False, has_pod_network=False, cdi_directories=[str(tmp_path)])
+    context.data_dir = tmp_path
     assert prerequisites.build(context).auto_priority() == (30 if has_cdi else 15)
     assert ("CDI is not enabled" in capsys.readouterr().err) is not has_cdi
 

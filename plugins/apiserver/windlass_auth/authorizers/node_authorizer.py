@@ -29,6 +29,7 @@ UNRESTRICTED = {
     ("storage.k8s.io", "csidrivers"): READ_VERBS,
     ("storage.k8s.io", "storageclasses"): READ_VERBS,
     ("windlass.dev", "certificaterenewals"): frozenset({"create"}),
+    ("windlass.dev", "nodejoins"): frozenset({"create"}),  # to move; the handler accepts only the node's own name
     ("authentication.k8s.io", "tokenreviews"): frozenset({"create"}),
     ("authorization.k8s.io", "subjectaccessreviews"): frozenset({"create"}),
 }

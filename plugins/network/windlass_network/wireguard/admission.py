@@ -50,7 +50,7 @@ class NodeEncryption:
             del request.obj["metadata"]["annotations"][SETTING]
 
     def validate(self, request: AdmissionRequest) -> None:
-        """Reject a key that another Node has, and an address that the node's certificate lacks."""
+        """Reject a key or a new address that another Node has, and an address that the node's certificate lacks."""
         node = request.obj
         old = request.old or {"metadata": {}}
         if node is None or "metadata" not in node or not request.user.name.startswith(NODE_PREFIX):
@@ -66,6 +66,10 @@ class NodeEncryption:
             name = other["metadata"]["name"]
             if name != request.name and report_of(other).key == key:
                 raise ForbiddenError(f"{subject}: its WireGuard key belongs to node {name}")
+            # A node that has moved still has the certificate for its former address.
+            taken = (addresses - _addresses(old)) & _addresses(other)
+            if name != request.name and taken:
+                raise ForbiddenError(f"{subject}: the address {min(taken)} belongs to node {name}")
 
 
 def _setting_text(node: ObjView | None) -> str:

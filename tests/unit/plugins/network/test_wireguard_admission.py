@@ -51,6 +51,11 @@ async def test_a_node_with_a_key_has_only_the_addresses_of_its_certificate(old):
         await write(node(key="own", address="192.0.2.9"), old)
 
 
+async def test_a_node_cannot_return_to_an_address_that_another_has_now():
+    with pytest.raises(ForbiddenError, match=r"the address 192\.0\.2\.1 belongs to node b"):
+        await write(node(key="own"), node(key="own", address="192.0.2.7"))
+
+
 async def test_plain_nodes_administrators_and_other_changes_are_not_checked():
     moved = {"address": "192.0.2.9"}
     assert await write(node(**moved), node()) is None

@@ -9,6 +9,8 @@ import pytest
 from windlass.api.config import ApiConfig
 from windlass.auth.pki import CertificateAuthority, signing_request
 from windlass.auth.revocation import is_revoked
+from windlass.certificates import certified_hosts
+from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL, addresses_of
 
 JOINS = "/apis/windlass.dev/v1/nodejoins"
 BOOTSTRAPPER = {"user": "system:bootstrap:abcdef", "groups": ("system:bootstrappers", "system:authenticated")}
@@ -155,3 +157,84 @@ async def test_a_deletion_revokes_a_join_that_was_repeated_before_the_clock_was_
     await api.ok("DELETE", "/api/v1/nodes/new")
     await api.get("/api/v1/nodes")
     assert is_revoked(api.cache.lookup, "new", issued)
+
+
+@pytest.fixture
+def move(api, tmp_path, monkeypatch):
+    """Send the request of a node that connects from an address."""
+    scope = api.scope
+
+    async def ask(address, *, source="", name="new", user="system:node:new", machine="one"):
+        client = {"client": (source or address, 40000)}
+        monkeypatch.setattr(api, "scope", lambda *args, **who: scope(*args, **who) | client)
+        request = base64.b64encode(signing_request(tmp_path / machine, "node")).decode()
+        body = {"metadata": {"name": name}, "spec": {"request": request, "addresses": [address]}}
+        return await api.call("POST", JOINS, body, user=user, groups=("system:nodes", "system:authenticated"))
+
+    return ask
+
+
+async def report(api, name, ready):
+    await api.patch(f"/api/v1/nodes/{name}/status", {"status": {"conditions": [{"type": "Ready", "status": ready}]}})
+
+
+async def addresses(api, name):
+    return addresses_of(await api.get(f"/api/v1/nodes/{name}"))
+
+
+async def test_a_node_moves_without_a_token_to_where_it_connects_from(api, join, move):
+    await join()
+    assert (await move("192.0.2.9", source="192.0.2.8")).status == 409
+    moved = await move("192.0.2.8")
+    assert certified_hosts(base64.b64decode(moved.json["status"]["certificate"])) == ["192.0.2.8"]
+    assert await addresses(api, "new") == {"192.0.2.8"}
+
+
+async def test_a_node_gets_no_other_name_or_key_and_creates_no_node(api, join, move):
+    assert (await join("other", addresses=("192.0.2.6",))).status == 201
+    assert (await move("192.0.2.8")).status == 404
+    await join()
+    await join("third", addresses=("192.0.2.5",), machine="two")
+    assert (await move("192.0.2.8", name="other")).status == 403
+    assert (await move("192.0.2.8", name="unused")).status == 403
+    assert (await move("192.0.2.8", machine="two")).status == 403
+
+
+@pytest.mark.parametrize("address", ["192.0.2.1", "10.96.0.9", "10.244.3.9"])
+async def test_a_node_does_not_move_to_an_address_of_the_cluster(api, join, move, address):
+    await join()
+    await api.patch("/api/v1/nodes/new", {"spec": {"podCIDR": "10.244.3.0/24", "podCIDRs": ["10.244.3.0/24"]}})
+    assert (await move(address)).status == 422
+
+
+async def test_two_nodes_swap_addresses_only_once_they_are_lost(api, join, move):
+    await join()
+    await join("other", addresses=("192.0.2.8",), machine="two")
+    assert (await move("192.0.2.8")).status == 422
+    for ready in ("True", "False"):
+        await report(api, "other", ready)
+        assert "it is the address of node other" in (await move("192.0.2.8")).json["message"]
+    await report(api, "other", "Unknown")
+    assert (await move("192.0.2.8", source="192.0.2.7")).status == 422
+    assert (await move("192.0.2.8")).status == 201
+    assert await addresses(api, "other") == set()
+    assert (await move("192.0.2.7", name="other", user="system:node:other", machine="two")).status == 201
+    assert (await addresses(api, "new"), await addresses(api, "other")) == ({"192.0.2.8"}, {"192.0.2.7"})
+
+
+async def test_a_lost_control_plane_keeps_its_address(api, join, move):
+    await join()
+    await join("other", addresses=("192.0.2.8",), machine="two")
+    await api.patch("/api/v1/nodes/other", {"metadata": {"labels": {CONTROL_PLANE_LABEL: ""}}})
+    await report(api, "other", "Unknown")
+    assert (await move("192.0.2.8")).status == 422
+
+
+async def test_a_token_does_not_move_a_ready_node(api, join, monkeypatch):
+    await join()
+    await report(api, "new", "True")
+    scope = api.scope
+    monkeypatch.setattr(api, "scope", lambda *args, **who: scope(*args, **who) | {"client": ("192.0.2.8", 40000)})
+    assert "may be a copy" in (await join(addresses=("192.0.2.8",))).json["message"]
+    await report(api, "new", "Unknown")
+    assert (await join(addresses=("192.0.2.8",))).status == 201

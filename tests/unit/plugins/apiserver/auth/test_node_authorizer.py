@@ -176,6 +176,7 @@ SHARED = [
     ("csidrivers.storage.k8s.io", READ),
     ("storageclasses.storage.k8s.io", READ),
     ("certificaterenewals.windlass.dev", "create"),
+    ("nodejoins.windlass.dev", "create"),
     ("tokenreviews.authentication.k8s.io", "create"),
     ("subjectaccessreviews.authorization.k8s.io", "create"),
     ("deployments.apps", ""),

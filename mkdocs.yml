@@ -56,6 +56,7 @@ nav:
       - operate/clusters.md
       - operate/production.md
       - operate/multi_node.md
+      - operate/unattended.md
       - operate/high_availability.md
       - operate/monitoring.md
       - operate/history.md

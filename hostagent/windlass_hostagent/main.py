@@ -54,6 +54,7 @@ from windlass_hostagent.pods.options import PodOptions, default_parallel_starts
 from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
 from windlass_hostagent.unbuilt import UnbuiltDriver, build_or_placeholder, build_or_skip
+from windlass_hostlib.node_claims import own_claim
 
 DEFAULT_MANIFESTS = "manifests"
 HAD_EXTRA_RUNTIMES = "had-extra-runtimes"
@@ -503,7 +504,9 @@ async def run_until_signal(config: AgentConfig) -> None:
                     if config.tls_cert
                     else ()
                 ),
-                until_replaced(client, lambda: agent.registered, clock, agent.pods.remove_all),
+                until_replaced(
+                    client, lambda: agent.registered, clock, agent.pods.remove_all, own_claim(config.data_dir)
+                ),
                 publish_node_report(plugins, lambda: agent.registered, client, clock),
                 startup.run(),
                 heartbeat(),

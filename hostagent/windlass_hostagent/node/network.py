@@ -19,7 +19,7 @@ RETRY_SECONDS = 2.0
 CHECK_SECONDS = 10.0
 PLUGIN_NOT_READY = "NetworkPluginNotReady"
 """The kubelet's term. `windlass up` does not wait for a Node that reports only this."""
-NEW_ADDRESS = "run `windlass join` there with a new token, or on a control plane `windlass status`. Volumes are kept"
+NEW_ADDRESS = "run `windlass up` there, which moves the Node or says what to do. Volumes are kept"
 log = get_logger(__name__)
 
 

@@ -12,6 +12,7 @@ from windlass.errors import UnauthorizedError
 from windlass.logs import get_logger
 from windlass_hostagent.node.peers import pod_cidrs
 from windlass_hostagent.pod_fields import UNPACK_VOLUMES
+from windlass_hostlib.node_claims import is_superseded
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE
 
 RETRY_SECONDS = 1.0
@@ -72,13 +73,16 @@ def joining_patch(node: Obj, wanted: Obj) -> Obj:
     return patch
 
 
-async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
-    """Create or adopt the Node, and retry until the API server responds. Raises ConfigError if it is denied."""
+async def register_node(client: Any, wanted: Obj, clock: Clock, claim: int | None = None) -> Obj:
+    """Create or adopt the Node, and retry until the API server responds.
+
+    Raises ConfigError if that is denied, or if another machine has claimed the Node after `claim`.
+    """
     name = wanted["metadata"]["name"]
     reserved: set[str] = set()
     while True:
         try:
-            return await _register_once(client, wanted, reserved)
+            return await _register_once(client, wanted, reserved, claim)
         except (UnauthorizedError, ForbiddenError) as error:
             if wanted["spec"] and RANGE_IN_USE in str(error):
                 log.warning("pod_cidr_not_kept", node=name, error=str(error))
@@ -109,7 +113,7 @@ def _without_labels(obj: Obj, keys: set[str]) -> Obj:
     return {**obj, "metadata": {**obj["metadata"], "labels": kept}}
 
 
-async def _register_once(client: Any, wanted: Obj, reserved: set[str]) -> Obj:
+async def _register_once(client: Any, wanted: Obj, reserved: set[str], claim: int | None) -> Obj:
     """Create or patch the Node. The labels in `reserved` are neither set nor removed."""
     name = wanted["metadata"]["name"]
     wanted = _without_labels(wanted, reserved)
@@ -118,14 +122,27 @@ async def _register_once(client: Any, wanted: Obj, reserved: set[str]) -> Obj:
         node: Obj = await client.get(NODES, name)
     except NotFoundError:
         return dict(await client.create(NODES, wanted))
+    _check_claim(node, claim)
     patch = joining_patch(_without_labels(node, reserved), wanted)
     return dict(await client.patch(NODES, name, patch)) if patch else node
 
 
+def _check_claim(node: Obj, claim: int | None) -> None:
+    if is_superseded(node, claim):
+        raise ConfigError(
+            f"a machine with a copy of this disk has taken over node {node['metadata']['name']}; "
+            "run `windlass down` here to stop the pods, and then `windlass up` to see your choices"
+        )
+
+
 async def until_replaced(
-    client: Any, registered: Callable[[], Obj | None], clock: Clock, remove_pods: Callable[[], None]
+    client: Any,
+    registered: Callable[[], Obj | None],
+    clock: Clock,
+    remove_pods: Callable[[], None],
+    claim: int | None = None,
 ) -> None:
-    """Raise WindlassError when the agent has to start again, because its Node is now another object.
+    """Raise WindlassError when the agent has to start again, because its Node is another object or machine's.
 
     A Node goes missing when the store is restored from an older backup, and is registered again here. The agent of a
     Node that was deleted is locked out of the API, so it cannot see its pods being deleted. It calls `remove_pods`.
@@ -152,6 +169,7 @@ async def until_replaced(
             continue
         if current["metadata"]["uid"] != node["metadata"]["uid"]:
             raise WindlassError(f"the Node {name} was replaced, so the host agent must start again")
+        _check_claim(current, claim)
 
 
 async def _register_again(client: Any, node: Obj, clock: Clock) -> Obj:

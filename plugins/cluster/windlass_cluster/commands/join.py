@@ -1,10 +1,14 @@
 """`windlass join`: make this machine a node of a cluster that runs elsewhere."""
 
 import json
+import math
 import os
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +24,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address, with_file_choices
 from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.preflight import AUTO, check_node_ip, is_local_address
-from windlass.cli.local.processes.location import check_not_moved_live
+from windlass.cli.local.processes.location import check_not_live_copy, check_not_moved_live
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
@@ -30,12 +34,12 @@ from windlass.logs import silenced
 from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.loading.manager import PluginManager
 from windlass.tls import client_context
-from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX
+from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX, PATTERN
 from windlass_cluster.api_address.setting import wait_for_address
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.options import check_cidrs, node_name_option, runtime_option
+from windlass_cluster.commands.options import Duration, check_cidrs, node_name_option, runtime_option
 from windlass_cluster.commands.secret_files import read_secret_file
-from windlass_cluster.commands.starting import describe_readiness, supervised, supervision_options
+from windlass_cluster.commands.starting import describe_readiness, supervised, supervision_options, take_over_option
 from windlass_cluster.commands.up import start
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.expiry import describe_expiry
@@ -43,7 +47,8 @@ from windlass_cluster.growth.demotion import as_worker
 from windlass_cluster.growth.preflight import check_api_port
 from windlass_cluster.growth.returning import end_node_processes, has_lost_its_role, is_registered, return_as_worker
 from windlass_cluster.joining import control_plane_keys
-from windlass_cluster.joining.bootstrap import FIXES, JoinError, Joining, server_url
+from windlass_cluster.joining.bootstrap import FIXES, RANGES, JoinError, Joining, NotYetError, server_url
+from windlass_cluster.joining.claiming import note_machine
 from windlass_cluster.joining.network_choice import (
     DRIVER,
     HAS_PLUGINS,
@@ -54,6 +59,8 @@ from windlass_cluster.joining.network_choice import (
     read_settings,
 )
 from windlass_cluster.joining.node_address import with_node_address
+from windlass_cluster.joining.resuming import WAIT_SECONDS, Resumption, has_lost_address
+from windlass_cluster.joining.waiting import keep_trying
 from windlass_cluster.lifecycle.members import run_joined
 from windlass_cluster.lifecycle.sequence import sync_ingress
 from windlass_cluster.lifecycle.zookeeper import check_member
@@ -128,6 +135,13 @@ OTHERWISE_RECORDED = frozenset({"cluster_cidrs", "pod_cidr"})
     callback=read_secret_file,
     help="File that contains that key. Use it instead of --certificate-key.",
 )
+@click.option(
+    "--wait",
+    type=Duration(),
+    help="Keep trying for this long, such as 10m, while the network or the control plane is not up.  "
+    "[default: not at all, or without a limit with --foreground]",
+)
+@take_over_option
 @data_dir_option
 @config_option
 @supervision_options
@@ -148,45 +162,102 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         raise click.UsageError(
             "--control-plane and --certificate-key go together; see `windlass token create --control-plane`"
         )
+    check_not_live_copy(data_dir)
     check_not_moved_live(data_dir)
     with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:
-        known = Cluster.load(data_dir)
-        if known is not None and not joining.is_trusted_by(data_dir):
-            raise ConfigError(
-                f"{data_dir.root} belongs to another cluster, or {joining.server} cannot be verified; "
-                f"check the command, choose another --data-dir, or remove it with {purge_command(data_dir)}"
-            )
-        if known is not None:
-            _recall_node(context, known, data_dir)
-        options = with_file_choices(context)
-        network, sections = _inherit_network(joining, options, known, data_dir)
-        drivers = Drivers(_load_plugins(joining, options["config_path"], sections), data_dir)
-        inherited = str(data_dir.inherited.absolute()) if sections else ""
-        cluster = replace(
-            _plan(options, joining, drivers),
-            network=network,
-            inherited=inherited,
-            ingress=known.ingress if known else "",
+        wait_seconds = _choose_wait(given["wait"], foreground=foreground)
+        if wait_seconds and not data_dir.cluster_file.exists():
+            _check_before_waiting(context, joining)
+        keep_trying(partial(_join, context, joining, certificate_key, processes, wait_seconds), wait_seconds)
+
+
+def _choose_wait(wait: timedelta | None, *, foreground: bool) -> float:
+    if wait is not None:
+        return wait.total_seconds()
+    return math.inf if foreground else 0.0
+
+
+def _check_before_waiting(context: click.Context, joining: Joining) -> None:
+    """Reject what no cluster would accept. Raises WindlassError."""
+    if not PATTERN.fullmatch(joining.token):
+        raise ConfigError("the token is not of the form abcdef.0123456789abcdef; copy all of it")
+    if not re.fullmatch(r"sha256:[0-9a-f]{64}", joining.ca_hash):
+        raise ConfigError("--ca-cert-hash must be sha256: and 64 hexadecimal digits; copy all of it")
+    options = with_file_choices(context)
+    plugins = PluginManager(load_config(options["config_path"], {}).plugins)
+    with silenced():
+        plugins.load()
+    check_drivers(plugins, {"runtime": options["runtime"]})
+
+
+def _join(
+    context: click.Context, joining: Joining, certificate_key: str, processes: ProcessTable, wait_seconds: float
+) -> None:
+    """Make one attempt, which can be repeated. Raises WindlassError."""
+    given = context.params
+    data_dir: DataDir = given["data_dir"]
+    known = Cluster.load(data_dir)
+    if known is not None and not joining.is_trusted_by(data_dir):
+        raise ConfigError(
+            f"{data_dir.root} belongs to another cluster, or {joining.server} cannot be verified; "
+            f"check the command, choose another --data-dir, or remove it with {purge_command(data_dir)}"
         )
-        check_drivers(drivers.plugins, {"runtime": cluster.runtime, "network": cluster.network})
-        check_network_host(cluster, drivers)
-        check_node_ip(cluster.node_ip)
-        drivers.require(f"runtimes/{cluster.runtime}", cluster)
-        may_hide = options["node_ip"] in ("", AUTO) and not given["control_plane"]
-        cluster = with_node_address(cluster, known, joining, may_hide=may_hide)
-        if known is not None:
-            _prepare_return(joining, known, cluster, data_dir, processes, as_control_plane=given["control_plane"])
-        if given["control_plane"]:
-            known, cluster = _prepare_control_plane(joining, certificate_key, cluster, data_dir, drivers)
-            _keep_inherited(data_dir, sections)
-            start(known, cluster, data_dir, processes, drivers, joining.server)
-            wait_for_address(cluster, data_dir)
-        else:
-            _join_as_node(joining, cluster, data_dir, processes, drivers, sections)
-        role = " as a control plane" if given["control_plane"] else ""
-        state = describe_readiness(cluster, data_dir)
-        click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is {state}, runtime {cluster.runtime}")
-        report_degradations(cluster, data_dir)
+    if known is not None:
+        _recall_node(context, known, data_dir)
+    else:
+        _inherit_ranges(context, joining)
+    options = with_file_choices(context)
+    network, sections = _inherit_network(joining, options, known, data_dir)
+    drivers = Drivers(_load_plugins(joining, options["config_path"], sections), data_dir)
+    inherited = str(data_dir.inherited.absolute()) if sections else ""
+    cluster = replace(
+        _plan(options, joining, drivers),
+        network=network,
+        inherited=inherited,
+        ingress=known.ingress if known else "",
+    )
+    check_drivers(drivers.plugins, {"runtime": cluster.runtime, "network": cluster.network})
+    check_network_host(cluster, drivers)
+    check_node_ip(cluster.node_ip)
+    drivers.require(f"runtimes/{cluster.runtime}", cluster)
+    may_hide = options["node_ip"] in ("", AUTO) and not given["control_plane"]
+    cluster = with_node_address(cluster, known, joining, may_hide=may_hide)
+    if known is not None:
+        resumption = Resumption(known, data_dir, processes, max(wait_seconds, WAIT_SECONDS), given["take_over"])
+        _claim_node(resumption, cluster, joining, as_control_plane=given["control_plane"])
+        known = Cluster.load(data_dir) or known
+        _prepare_return(joining, known, cluster, data_dir, processes, as_control_plane=given["control_plane"])
+    if given["control_plane"]:
+        known, cluster = _prepare_control_plane(joining, certificate_key, cluster, data_dir, drivers)
+        _keep_inherited(data_dir, sections)
+        start(known, cluster, data_dir, processes, drivers, joining.server)
+        wait_for_address(cluster, data_dir)
+    else:
+        _join_as_node(joining, cluster, data_dir, processes, drivers, sections, follows_address=may_hide)
+    role = " as a control plane" if given["control_plane"] else ""
+    state = describe_readiness(cluster, data_dir)
+    click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is {state}, runtime {cluster.runtime}")
+    report_degradations(cluster, data_dir)
+
+
+def _inherit_ranges(context: click.Context, joining: Joining) -> None:
+    """Default the ranges to those that a prepared cluster publishes. Other clusters print them in the command."""
+    info = joining.read_info()
+    for param in context.command.params:
+        published = info.get(RANGES.get(param.name or "", ""), "").split()
+        if param.name and published and context.get_parameter_source(param.name) is ParameterSource.DEFAULT:
+            context.params[param.name] = check_cidrs(context, param, tuple(published))
+
+
+def _claim_node(resumption: Resumption, node: Cluster, joining: Joining, *, as_control_plane: bool) -> None:
+    """Make sure that the data directory is not a copy of a machine that still has the Node."""
+    known = resumption.known
+    if known.joined:
+        _check_same_node(
+            known, node, resumption.data_dir, CHANGEABLE | FROM_CLUSTER if as_control_plane else CHANGEABLE
+        )
+    if known.joined or has_lost_address(known):
+        resumption.before_join(node, joining.server)
 
 
 def _choose_secret(context: click.Context, name: str) -> str:
@@ -273,6 +344,8 @@ def _inherit_network(
     except JoinError as error:
         if info[SECTION] in own.config:  # this machine has its own settings
             return network, {}
+        if isinstance(error, NotYetError):
+            raise
         raise JoinError(
             f"cannot get the cluster's network settings: {error}; use a new token from `windlass token create`, or "
             f"pass a --config file with [plugins.config.{info[SECTION]}]"
@@ -336,8 +409,15 @@ def _check_same_node(
         )
 
 
-def _join_as_node(
-    joining: Joining, cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, sections: Sections
+def _join_as_node(  # noqa: PLR0913 - the results of planning
+    joining: Joining,
+    cluster: Cluster,
+    data_dir: DataDir,
+    processes: ProcessTable,
+    drivers: Drivers,
+    sections: Sections,
+    *,
+    follows_address: bool,
 ) -> None:
     known = Cluster.load(data_dir)
     _check_same_node(known, cluster, data_dir)
@@ -354,6 +434,7 @@ def _join_as_node(
     _keep_inherited(data_dir, sections)
     note_new_machine(data_dir)
     cluster.save(data_dir)
+    note_machine(cluster, data_dir, follows_address=follows_address)
     note_config_changes(known, cluster, data_dir)
     note_auto_warning(cluster, data_dir, drivers)
     with caught_up(cluster, data_dir, processes, joining.server):

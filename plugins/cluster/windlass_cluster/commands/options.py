@@ -4,16 +4,36 @@ import functools
 import ipaddress
 import re
 from collections.abc import Callable
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
 import click
 
+from windlass.apimachinery import durations
 from windlass.apimachinery.names import validate_dns1123_subdomain, validate_ip_address
 from windlass.cli.connection import connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.preflight import MAX_NODE_NAME, default_node_name
 from windlass.cli.options import data_dir_option
+
+
+class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer versions only
+    """A duration such as 24h or 1h30m. 0 means unlimited."""
+
+    name = "duration"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> timedelta:
+        """Return the duration."""
+        if isinstance(value, timedelta):
+            return value
+        try:
+            duration = timedelta(seconds=durations.parse(value))
+        except (ValueError, OverflowError):
+            duration = None
+        if duration is None or duration < timedelta(0):
+            self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
+        return duration
 
 
 def connection_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -1,7 +1,9 @@
 """What `up`, `join` and `restart` share: supervision, and the report of what has started."""
 
+import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, nullcontext
+from functools import partial
 from typing import Any, TypeVar
 
 import click
@@ -9,10 +11,12 @@ import click
 from windlass.apimachinery.meta import is_ready
 from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress
 from windlass.cli.local.preflight import check_data_dir
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.growth.lock import unchanged
+from windlass_cluster.joining.resuming import has_new_address
 from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.foreground import in_foreground
@@ -32,6 +36,13 @@ def supervision_options(function: F) -> F:
     return foreground(no_restart(function))
 
 
+take_over_option = click.option(
+    "--take-over",
+    is_flag=True,
+    help="Run the Node of a disk that was moved or restored to this machine. Its former machine must be gone for good.",
+)
+
+
 @contextmanager
 def supervised(data_dir: DataDir, *, foreground: bool, no_restart: bool) -> Iterator[ProcessTable]:
     """Yield the table in which to start processes. Once the block has succeeded, they are restarted when they exit."""
@@ -41,7 +52,8 @@ def supervised(data_dir: DataDir, *, foreground: bool, no_restart: bool) -> Iter
         check_data_dir(data_dir.root)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     stop = (*WINDLASS, "down", "--keep-pods", "--data-dir", str(data_dir.root))
-    with in_foreground(processes, stop) if foreground else nullcontext(), unchanged(data_dir):
+    check = partial(_follow_address, data_dir)
+    with in_foreground(processes, stop, check) if foreground else nullcontext(), unchanged(data_dir):
         try:
             yield processes
         except KeyboardInterrupt:
@@ -54,6 +66,13 @@ def supervised(data_dir: DataDir, *, foreground: bool, no_restart: bool) -> Iter
                 processes.release(record.name)
         else:
             processes.keep_running()
+
+
+def _follow_address(data_dir: DataDir) -> None:
+    """Become `windlass up --foreground` again if this worker has got another address. Its pods keep running."""
+    if has_new_address(data_dir):
+        progress("This machine has a new address; restarting the host agent")
+        os.execv(WINDLASS[0], [*WINDLASS, "up", "--foreground", "--data-dir", str(data_dir.root)])  # noqa: S606
 
 
 def describe_readiness(cluster: Cluster, data_dir: DataDir) -> str:

@@ -70,7 +70,7 @@ def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
         _add_from_api(report, cluster, data_dir)
         _add_tunnels(report, cluster, data_dir)
     else:
-        add_advice(report, degradations.lost_address(cluster) or _how_to_start(names, processes))
+        add_advice(report, degradations.lost_address(cluster, data_dir) or _how_to_start(names, processes))
     if cluster.ingress:
         urls = ingress_urls(cluster, data_dir)
         report.add("ingress", urls, [f"ingress: {text}" for text in urls or ["not responding"]], is_ready=bool(urls))

@@ -2,13 +2,12 @@
 
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any, TypeVar
 
 import click
-import orjson
 
-from windlass.apimachinery import durations
-from windlass.apis.resources import CONFIGMAPS, SECRETS
+from windlass.apis.resources import SECRETS
 from windlass.auth.pki import certificate_key_hash
 from windlass.certificates import is_rotating
 from windlass.cli.connection import connect
@@ -17,40 +16,22 @@ from windlass.cli.local.cluster import SERVICE_CIDRS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client
-from windlass.errors import AlreadyExistsError, ConfigError
+from windlass.errors import ConfigError
 from windlass_auth.authenticators.bootstrap_tokens import (
     NAMESPACE,
     SECRET_PREFIX,
     SECRET_TYPE,
     new_token,
     token_data,
-    token_secret,
 )
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands.options import Duration
 from windlass_cluster.commands.token_env import env
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
-from windlass_cluster.joining import control_plane_keys, network_choice
-from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE, NO_JOINS, cluster_info
+from windlass_cluster.joining import control_plane_keys, prepared
+from windlass_cluster.joining.tokens import Invitations, Token, check_joins_are_served, check_reachable
 
 T = TypeVar("T")
-
-
-class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer versions only
-    """A duration such as 24h or 1h30m. 0 means unlimited."""
-
-    name = "duration"
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> timedelta:
-        """Return the duration."""
-        if isinstance(value, timedelta):
-            return value
-        try:
-            duration = timedelta(seconds=durations.parse(value))
-        except (ValueError, OverflowError):
-            duration = None
-        if duration is None or duration < timedelta(0):
-            self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
-        return duration
 
 
 @click.group()
@@ -88,46 +69,41 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
         raise ConfigError("no machine can join while the CA is being replaced; run `windlass rotate-ca finish` first")
     if control_plane:
         control_plane_keys.check_shareable(cluster)
-    if cluster.address.startswith("127."):
-        raise ConfigError(
-            "this cluster listens on 127.0.0.1 only, so other machines cannot reach it; give it a LAN address with "
-            "`windlass up --node-ip ADDRESS`"
-        )
-    secret_token = new_token()
-    if ttl is None:
-        ttl = timedelta(hours=2 if control_plane else 24)
-    expires = datetime.now(UTC) + ttl if ttl else None
-    network = network_choice.describe_network(cluster, data_dir)
+    check_reachable(cluster)
+    key = control_plane_keys.new_key() if control_plane else ""
+    new = Token(new_token(), ttl, description, key)
+    invitations = Invitations(cluster, data_dir)
 
-    async def work(client: Client) -> str:
-        """Store the token and what a joining machine reads. Return further options for `windlass join`."""
-        await _check_joins_are_served(client)
-        info = cluster_info(cluster.server, (data_dir.pki / "ca.crt").read_bytes())
-        info["data"] |= network.info
-        try:
-            await client.create(CONFIGMAPS, info, INFO_NAMESPACE)
-        except AlreadyExistsError:
-            await client.patch(CONFIGMAPS, INFO_NAME, {"data": info["data"]}, INFO_NAMESPACE)
-        stored = await client.create(SECRETS, token_secret(secret_token, expires, description), NAMESPACE)
-        if network.sections:
-            await client.create(SECRETS, network_choice.settings_secret(network.sections, stored), NAMESPACE)
-        if not control_plane:
-            return ""
-        secret, key = control_plane_keys.seal(cluster, data_dir, stored)
-        await client.create(SECRETS, secret, NAMESPACE)
-        return f" --control-plane --certificate-key {key}"
+    async def work(client: Client) -> None:
+        await check_joins_are_served(client)
+        await invitations.store(client, new)
+        await invitations.publish(client)
 
-    options = with_admin_client(data_dir, work)
+    with_admin_client(data_dir, work)
+    options = f" --control-plane --certificate-key {key}" if control_plane else ""
     # A control plane never depends on the shared address, which it may be the one to announce.
     shared_address = "" if control_plane else ApiAccess.load(data_dir).address
-    click.echo(join_command(cluster, secret_token, (data_dir.pki / "ca.crt").read_bytes(), shared_address) + options)
+    click.echo(join_command(cluster, new.value, (data_dir.pki / "ca.crt").read_bytes(), shared_address) + options)
 
 
-async def _check_joins_are_served(client: Client) -> None:
-    """Raise ConfigError if no machine could join with a token."""
-    discovery = await client.raw("GET", "/apis/windlass.dev/v1")
-    if not any(resource["name"] == "nodejoins" for resource in orjson.loads(discovery.body)["resources"]):
-        raise ConfigError(f"no machine can join: {NO_JOINS}")
+@token.command()
+@click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
+@click.option("--control-plane", is_flag=True, help="Also prepare a token and a key for further control planes.")
+def prepare(directory: Path, *, control_plane: bool) -> None:
+    """Write a CA and a token for a cluster that does not exist yet, so that machines can boot from fixed files.
+
+    Start the first control plane with `windlass up --prepared DIRECTORY`. A worker needs only the files `token` and
+    `ca-cert-hash`. The others give full control of the cluster.
+    """
+    try:
+        prepared.prepare(directory, control_plane=control_plane)
+    except OSError as error:
+        raise ConfigError(f"cannot write to {directory}: {error.strerror}") from error
+    click.echo(f"For the first control plane: all files in {directory}")
+    click.echo(f"For workers: {prepared.WORKERS} and {prepared.CA_HASH}")
+    if control_plane:
+        names = f"{prepared.CONTROL_PLANES}, {prepared.CERTIFICATE_KEY} and {prepared.CA_HASH}"
+        click.echo(f"For further control planes: {names}")
 
 
 def join_command(cluster: Cluster, secret_token: str, authority: bytes, shared_address: str = "") -> str:

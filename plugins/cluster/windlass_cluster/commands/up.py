@@ -1,5 +1,6 @@
 """`windlass up`: a cluster on this machine, in the background."""
 
+import math
 import time
 from contextlib import closing
 from dataclasses import replace
@@ -27,11 +28,12 @@ from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
 from windlass.config import load_config
 from windlass.errors import ConfigError, WindlassError
-from windlass_cluster.api import Api
+from windlass_cluster.api import UNSHARED_STORES, Api
 from windlass_cluster.api_address.checks import check_possible
 from windlass_cluster.api_address.setting import set_address, wait_for_address
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.options import (
+    Duration,
     check_ipv4_address,
     check_names,
     check_ports,
@@ -39,12 +41,21 @@ from windlass_cluster.commands.options import (
     runtime_option,
 )
 from windlass_cluster.commands.service import report_outdated_units
-from windlass_cluster.commands.starting import describe_readiness, report_ingress, supervised, supervision_options
+from windlass_cluster.commands.starting import (
+    describe_readiness,
+    report_ingress,
+    supervised,
+    supervision_options,
+    take_over_option,
+)
 from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
 from windlass_cluster.encryption import switching
 from windlass_cluster.growth.preflight import check_api_port, check_objects_follow, is_opened_to_lan
 from windlass_cluster.hosts import simulated
+from windlass_cluster.joining.claiming import forget_claim
 from windlass_cluster.joining.network_choice import check_network_host
+from windlass_cluster.joining.prepared import Prepared
+from windlass_cluster.joining.resuming import WAIT_SECONDS, Resumption
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import DEFAULT_PORTS, check_ingress
 from windlass_cluster.lifecycle.members import members, run_joined
@@ -167,6 +178,18 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     "Give it once, on any control plane. Also works on a running cluster.",
 )
 @click.option("--rotate-keys", is_flag=True, help="Give every node of an encrypted network a new WireGuard key.")
+@click.option(
+    "--prepared",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="Use the CA that `windlass token prepare` wrote to this directory, and admit machines with its tokens.",
+)
+@click.option(
+    "--token-ttl",
+    type=Duration(),
+    help="With --prepared: lifetime of the tokens from their first `up`; 0 means no expiry.  "
+    "[default: 24h, and 2h for control planes]",
+)
+@take_over_option
 @partial(data_dir_option, on_choice=_recall_options)
 @config_option
 @supervision_options
@@ -175,9 +198,10 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
     """Start the API server, the manager and the host agents, and wait until the Nodes are Ready.
 
     Running processes are not restarted. A stopped cluster starts with its previous options, unless you override them.
-    On a machine that has joined a cluster, this starts what `windlass join` started. If the configuration
-    does not load the plugin windlass-hostagent, only the control plane starts, which needs no root.
+    On a machine that has joined a cluster, this starts what `windlass join` started, and follows a new address. If the
+    configuration does not load the plugin windlass-hostagent, only the control plane starts, which needs no root.
     """
+    prepared = _read_prepared(context.params)
     check_python()
     check_not_moved_live(data_dir)
     report_outdated_units(data_dir)
@@ -186,6 +210,10 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         began = time.monotonic()
         known = Cluster.load(data_dir)
         drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
+        wait_seconds = math.inf if foreground else WAIT_SECONDS
+        take_over = context.params["take_over"]
+        if known is not None and known.joined:
+            known = Resumption(known, data_dir, processes, wait_seconds, take_over).at_boot()
         try:
             cluster = plan_cluster(context, known, processes, drivers)
         except WindlassError as error:
@@ -196,7 +224,13 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         api_address = _choose_api_address(context.params, cluster)
         if context.params["encrypt"] is not None or context.params["rotate_keys"]:
             switching.check_possible(cluster, encrypts=bool(context.params["encrypt"]))
+        if prepared is not None:
+            prepared.check(cluster, data_dir)
+        if known is not None and not known.joined and known.store.partition("://")[0] not in UNSHARED_STORES:
+            Resumption(known, data_dir, processes, wait_seconds, take_over).before_new_address(cluster)
         data_dir.prepare()
+        if prepared is not None:
+            prepared.install_authority(data_dir)
         _stop_for_first_agent(known, cluster, data_dir, processes)
         _reject_other_options(known, cluster, data_dir, processes)
         start(known, cluster, data_dir, processes, drivers)
@@ -209,6 +243,8 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
             return
         _apply_api_address(api_address, cluster, data_dir, processes)
         _apply_encryption(context.params, cluster, data_dir, processes)
+        if prepared is not None:
+            _admit_machines(prepared, cluster, data_dir, processes)
         server = cluster.server_at(ApiAccess.load(data_dir).address)
         names = ", ".join(member.name for member in members(cluster, data_dir))
         noun = "nodes" if cluster.nodes > 1 else "node"
@@ -218,6 +254,22 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         _report_orphaned_nodes(known, cluster, data_dir)
         report_degradations(cluster, data_dir)
         click.echo(export_line(data_dir))
+
+
+def _read_prepared(options: dict[str, Any]) -> Prepared | None:
+    if options["prepared"] is not None:
+        return Prepared.read(options["prepared"], options["token_ttl"])
+    if options["token_ttl"] is not None:
+        raise click.UsageError("--token-ttl needs --prepared")
+    return None
+
+
+def _admit_machines(prepared: Prepared, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    try:
+        prepared.admit_machines(cluster, data_dir)
+    except WindlassError as error:
+        processes.keep_running()
+        raise WindlassError(f"{error}\nThe cluster is running.") from error
 
 
 def _choose_api_address(options: dict[str, Any], cluster: Cluster) -> str | None:
@@ -269,7 +321,7 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
             raise click.UsageError("--ingress cannot be combined with --no-ingress")
         options["ingress"] = ""
     if known is not None and known.joined:
-        problem = lost_address(known)
+        problem = lost_address(known, data_dir)
         if problem:
             raise ConfigError(problem)
         chosen = {name: options[name] for name in ("max_pods", "ingress")}
@@ -339,6 +391,7 @@ def start(
         if known is not None and was_started(data_dir, processes) and known.node_ip != cluster.node_ip:
             release_node_address(known, data_dir, processes)
         issue_identities(data_dir, cluster)
+        forget_claim(cluster, data_dir)
         cluster.save(data_dir)
         with caught_up(cluster, data_dir, processes, joins):
             start_cluster(cluster, data_dir, processes, drivers)

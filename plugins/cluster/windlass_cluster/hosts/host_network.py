@@ -81,6 +81,17 @@ def link_with(address: str) -> tuple[dict[str, Any], ipaddress.IPv4Network]:
     raise ConfigError(f"no link of this machine has the address {address}")
 
 
+def hardware_address(address: str) -> str:
+    """Return the MAC address of the link that has an IP address, or '' if there is none. Raises ConfigError."""
+    return next((link.get("address", "") for link, _ in _entries(address)), "")
+
+
+def is_in_network_of(other: str, address: str) -> bool:
+    """Return whether `other` is in the network of one of this machine's addresses. Raises ConfigError."""
+    networks = (ipaddress.ip_network(f"{address}/{entry['prefixlen']}", strict=False) for _, entry in _entries(address))
+    return any(ipaddress.ip_address(other) in network for network in networks)
+
+
 def has_lasting_address(address: str) -> bool:
     """Return whether this machine has an address, and not only as a load balancer's. Raises ConfigError."""
     return any(not _is_announced(entry) for _, entry in _entries(address))

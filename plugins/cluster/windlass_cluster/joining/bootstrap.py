@@ -11,7 +11,7 @@ import shutil
 import socket
 import ssl
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -29,8 +29,8 @@ from windlass.auth.pki import (
     certificate_key_hash,
     signing_request,
 )
-from windlass.certificates import ROTATION, is_rotating, write_private
-from windlass.cli.local.api import fetch
+from windlass.certificates import ROTATION, is_rotating, replace_certificate, write_private
+from windlass.cli.local.api import OTHER_CA, admin_context, fetch
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
 from windlass.errors import ConfigError, WindlassError
@@ -47,6 +47,8 @@ INFO_NAME = "cluster-info"
 INFO_PATH = f"/api/v1/namespaces/{INFO_NAMESPACE}/configmaps/{INFO_NAME}"
 REPLACED_CAS = "replaced-ca-hashes"
 """The key in cluster-info for the CAs that `windlass rotate-ca` has dropped."""
+RANGES = {"cluster_cidr": "cluster-cidrs", "service_cidr": "service-cidrs"}
+"""By parameter of `windlass join`: the key in cluster-info with which a prepared cluster sets its default."""
 JOIN_PATH = "/apis/windlass.dev/v1/nodejoins"
 FIXES = {
     404: "; create the token with --control-plane",
@@ -57,6 +59,10 @@ NO_JOINS = "the API server does not serve nodejoins; check that it loads the plu
 JOIN_FIXES = FIXES | {404: f"; {NO_JOINS}"}
 ADDRESS_IN_USE = "it is in use by the cluster"
 """Part of the response for the address of an API server, or for one in the Services' range."""
+OF_OTHER_NODE = "it is the address of node"
+"""Part of the response for an address that another Node lists. DHCP may have given that node a new one too."""
+CHANGED_MEANWHILE = "the object has been modified"
+BUSY_CODES = (429, 500, 502, 503, 504)
 ADDRESS_SECONDS = 60.0
 """A server that has died can stay listed until its Lease expires, after 25 seconds."""
 RETRY_SECONDS = 2.0
@@ -64,6 +70,10 @@ RETRY_SECONDS = 2.0
 
 class JoinError(WindlassError):
     """The cluster rejected this machine, or is not the expected cluster."""
+
+
+class NotYetError(JoinError):
+    """An obstacle that can end by itself, such as a control plane that is not up."""
 
 
 def cluster_info(server: str, authority: bytes) -> dict[str, Any]:
@@ -89,6 +99,50 @@ def _node_join(name: str, address: str, request: bytes) -> dict[str, Any]:
     return {"apiVersion": "windlass.dev/v1", "kind": "NodeJoin", "metadata": {"name": name}, "spec": spec}
 
 
+def source_address(server: str) -> str:
+    """Return the address from which this machine reaches an API server. Raises NotYetError."""
+    parts = urlsplit(server)
+    try:
+        with socket.create_connection((parts.hostname, parts.port), TIMEOUT_SECONDS) as connection:
+            return str(connection.getsockname()[0])
+    except OSError as error:
+        raise NotYetError(f"cannot connect to {server}: {error.strerror or error}") from error
+
+
+def move_node(node: Cluster, data_dir: DataDir, servers: Sequence[str]) -> None:
+    """Get a certificate for the node's new address with its present one. Raises JoinError.
+
+    Every server is tried, because the shared address may hide where a request comes from.
+    """
+    user = f"node-{node.node_name}"
+    body = json.dumps(_node_join(node.node_name, node.node_ip, signing_request(data_dir.pki, user))).encode()
+    headers = {"Content-Type": "application/json"}
+    errors = []
+    for server in servers:
+        context = admin_context(data_dir, user)
+        code, response = fetch(server, JOIN_PATH, context, headers=headers, body=body, timeout=TIMEOUT_SECONDS)
+        if code == 201:
+            certificate = base64.b64decode(json.loads(response)["status"]["certificate"])
+            replace_certificate(data_dir.pki / f"{user}.crt", certificate, [data_dir.kubeconfig(user)])
+            return
+        errors.append((code == 0, _failure(server, JOIN_PATH, code, response)))
+    responses = [error for is_silent, error in errors if not is_silent] or [errors[0][1]]
+    raise next((error for error in responses if isinstance(error, NotYetError)), responses[0])
+
+
+def _failure(server: str, path: str, code: int, response: bytes, fix: str = "") -> JoinError:
+    """Return the error for a failed request, which is a NotYetError if a later attempt may succeed. Pure."""
+    if code == 0:
+        reason = response.decode()
+        is_lasting = reason == OTHER_CA or "CERTIFICATE_VERIFY_FAILED" in reason
+        is_early = "not yet valid" in reason  # a machine without a battery has not set its clock yet
+        return (JoinError if is_lasting and not is_early else NotYetError)(f"{server}{path}: {reason}")
+    message = error_message(code, response)
+    is_unpublished = path == INFO_PATH and code in (401, 403, 404)  # the cluster has no token yet
+    is_passing = code in BUSY_CODES or is_unpublished or OF_OTHER_NODE in message or CHANGED_MEANWHILE in message
+    return (NotYetError if is_passing else JoinError)(f"{server} rejected the request: {message}{fix}")
+
+
 @dataclass(frozen=True, slots=True)
 class Joining:
     """The arguments that `windlass token create` printed. The methods that send requests raise JoinError."""
@@ -106,12 +160,7 @@ class Joining:
 
     def own_address(self) -> str:
         """Return the address from which this machine reaches the API server."""
-        parts = urlsplit(self.server)
-        try:
-            with socket.create_connection((parts.hostname, parts.port), TIMEOUT_SECONDS) as connection:
-                return str(connection.getsockname()[0])
-        except OSError as error:
-            raise JoinError(f"cannot connect to {self.server}: {error.strerror or error}") from error
+        return source_address(self.server)
 
     def read_info(self) -> dict[str, str]:
         """Return the data of `cluster-info`, from the verified server."""
@@ -220,11 +269,8 @@ class Joining:
         headers = {"Content-Type": "application/json", "Authorization": f"Bearer {self.token}"} if with_token else {}
         data = json.dumps(body).encode() if body else None
         code, response = fetch(self.server, path, context, headers=headers, body=data, timeout=TIMEOUT_SECONDS)
-        if code == 0:
-            raise JoinError(f"{self.server}{path}: {response.decode()}")
         if code not in (200, 201):
-            fix = (fixes or {}).get(code, "")
-            raise JoinError(f"{self.server} rejected the request: {error_message(code, response)}{fix}")
+            raise _failure(self.server, path, code, response, (fixes or {}).get(code, ""))
         try:
             return dict(json.loads(response))
         except (ValueError, TypeError) as error:

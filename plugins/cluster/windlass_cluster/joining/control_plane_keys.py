@@ -53,8 +53,13 @@ def check_shareable(cluster: Cluster) -> None:
                 )
 
 
-def seal(cluster: Cluster, data_dir: DataDir, token_secret: Obj) -> tuple[Obj, str]:
-    """Return the Secret for a stored bootstrap token, and the key that opens it."""
+def new_key() -> str:
+    """Return a value for `--certificate-key`."""
+    return secrets.token_hex(32)
+
+
+def seal(cluster: Cluster, data_dir: DataDir, token_secret: Obj, key: str = "") -> tuple[Obj, str]:
+    """Return the Secret for a stored bootstrap token, and the key that opens it, which is new unless it is given."""
     paths = (path for pattern in PATTERNS for path in data_dir.root.glob(pattern))
     files = {path.relative_to(data_dir.root).as_posix(): path.read_bytes() for path in paths}
     if cluster.has_member:
@@ -70,7 +75,7 @@ def seal(cluster: Cluster, data_dir: DataDir, token_secret: Obj) -> tuple[Obj, s
         "service_cidrs": cluster.service_cidrs,
         "tls_sans": cluster.tls_sans,
     }
-    key = secrets.token_hex(32)
+    key = key or new_key()
     sealed = encryption.encrypt(json.dumps(shared).encode(), files, key)
     return companion_secret(KEYS_PREFIX, token_secret, {"keys": sealed}), key
 

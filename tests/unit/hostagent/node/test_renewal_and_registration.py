@@ -16,7 +16,8 @@ from windlass.testing.clock import FakeClock
 from windlass_hostagent.node.certificate import NodeCertificate
 from windlass_hostagent.node.network import address_problems
 from windlass_hostagent.node.peers import previous_pod_cidrs, remember_pod_cidrs
-from windlass_hostagent.node.registration import CHECK_SECONDS, RANGE_IN_USE, until_replaced
+from windlass_hostagent.node.registration import CHECK_SECONDS, RANGE_IN_USE, register_node, until_replaced
+from windlass_hostlib.node_claims import CLAIM
 
 NODE = {
     "metadata": {"name": "n1", "uid": "old"},
@@ -84,6 +85,21 @@ async def test_the_agent_of_a_deleted_node_removes_its_pods_and_keeps_running():
     await eventually(lambda: api.get.call_count >= 5, step=lambda: clock.advance(CHECK_SECONDS))
     remove_pods.assert_called_once()
     assert task.cancel()
+
+
+async def test_an_agent_stops_only_for_a_later_claim():
+    claimed = {**NODE, "metadata": {**NODE["metadata"], "annotations": {CLAIM: "2"}}}
+    wanted = {"metadata": {"name": "n1", "labels": {}}, "spec": {}}
+    api = Mock(get=AsyncMock(return_value=claimed), patch=AsyncMock(return_value=claimed))
+    clock = FakeClock()
+    for claim in (None, 2, 3):
+        assert await register_node(api, wanted, clock, claim) == claimed
+    with pytest.raises(WindlassError, match="has taken over node n1"):
+        await register_node(api, wanted, clock, 1)
+    task = asyncio.create_task(until_replaced(api, lambda: NODE, clock, pytest.fail, 1))
+    await eventually(task.done, step=lambda: clock.advance(CHECK_SECONDS))
+    with pytest.raises(WindlassError, match="has taken over node n1"):
+        await task
 
 
 def test_a_previous_range_is_requested_only_inside_the_clusters(tmp_path):

@@ -39,7 +39,7 @@ async def test_the_server_works_without_the_optional_resources_and_clients_name_
         with pytest.raises(NotFoundError, match="windlass-api-manifests"):
             await apply_manifests(Client(server.transport), "kind: Namespace")
         with pytest.raises(ConfigError, match="windlass-api-joins"):
-            await token._check_joins_are_served(Client(server.transport))
+            await token.check_joins_are_served(Client(server.transport))
 
 
 @pytest.mark.parametrize(

@@ -23,6 +23,7 @@ from windlass.apiserver.context import Server
 from windlass.apiserver.extensions import Extensions
 from windlass.apiserver.store_metrics import StoreMetrics
 from windlass.auth.chain import AuthorizerChain
+from windlass.client import request_metrics  # noqa: F401 - adds the version to the default registry
 from windlass.clock import Clock
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.admission import AdmissionPlugin

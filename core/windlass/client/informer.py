@@ -24,6 +24,7 @@ from windlass.apimachinery.meta import namespaced_name
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
 from windlass.boundary.callbacks import guarded_callback, guarded_index
+from windlass.client import request_metrics  # noqa: F401 - every process with an informer exports them
 from windlass.client.backoff import jittered
 from windlass.client.client import Client, WatchEvent, list_pages
 from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction

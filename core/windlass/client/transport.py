@@ -7,6 +7,7 @@ sent) or `RequestTimeoutError` (it may have been), so callers handle one family 
 import asyncio
 import socket
 import ssl
+import time
 import weakref
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -31,6 +32,7 @@ from windlass.client.messages import HttpResponse as HttpResponse  # noqa: PLC04
 from windlass.client.messages import HttpStream as HttpStream  # noqa: PLC0414
 from windlass.client.messages import Transport as Transport  # noqa: PLC0414
 from windlass.client.messages import error_of
+from windlass.client.request_counts import NO_RESPONSE, REQUESTS
 from windlass.errors import ApiError, UnavailableError
 from windlass.tls import client_context
 
@@ -181,11 +183,17 @@ class HttpTransport:
             await self._connector.wait_for_turn()
         timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, connect=CONNECT_SECONDS)
         credential = await self._credential()
-        with self._translated():
-            async with self._open(request, timeout, credential) as response:
-                self._note_status(response.status, credential)
-                body = await response.read()
-                return HttpResponse(response.status, _lower(response.headers), body)
+        started = time.perf_counter()
+        code: int | str = NO_RESPONSE
+        try:
+            with self._translated():
+                async with self._open(request, timeout, credential) as response:
+                    code = response.status
+                    self._note_status(response.status, credential)
+                    body = await response.read()
+                    return HttpResponse(response.status, _lower(response.headers), body)
+        finally:
+            REQUESTS.observe(request.method, code, time.perf_counter() - started)
 
     @asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[HttpStream]:

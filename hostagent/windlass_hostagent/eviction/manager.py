@@ -15,8 +15,9 @@ from windlass_hostagent.eviction.ranking import (
     rank,
 )
 from windlass_hostagent.eviction.reclaim import DiskReclaimer
-from windlass_hostagent.eviction.thresholds import CONDITIONS, Shortage, Threshold, shortages
+from windlass_hostagent.eviction.thresholds import CONDITIONS, RESOURCES, Shortage, Threshold, shortages
 from windlass_hostagent.eviction.usage import pod_usage
+from windlass_hostagent.metrics import EVICTIONS
 from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
@@ -29,6 +30,8 @@ RELEASE_SECONDS = 30.0
 """How long an evicted pod has, after its grace period, to release its resources before the next pod is evicted."""
 EVICTED = "Evicted"
 Fail = Callable[[str, TerminationReason], bool]
+OWN_LIMIT = "ephemeralpodfs.limit"
+"""The kubelet's signal for a pod that exceeds its limit of local storage."""
 log = get_logger(__name__)
 
 
@@ -80,6 +83,8 @@ class EvictionManager:
         self._disk = disk
         self._policy = policy
         self._since: dict[tuple[str, float], float] = {}
+        for signal in (*RESOURCES, OWN_LIMIT):
+            EVICTIONS.labels(signal)  # `rate` misses the first eviction of a series that did not exist before
         self._evicted: dict[str, float] = {}
         """By uid, when each evicted pod that is still terminating should have released its resources."""
         self._clock = clock
@@ -116,6 +121,7 @@ class EvictionManager:
                 if breach:
                     # No DisruptionTarget: a Job would retry for free a pod that fails by its own fault.
                     self._evict(pod, TerminationReason(EVICTED, breach, grace_seconds=0.0))
+                    EVICTIONS.labels(OWN_LIMIT).inc()
         due = self._due(found)
         # The shortage may end once an evicted pod has released its resources.
         if any(self._clock.monotonic() < at for at in self._evicted.values()):
@@ -151,6 +157,7 @@ class EvictionManager:
         soft = shortage.grace_seconds > 0
         grace = min(pod_grace(pod), self._policy.max_pod_grace_seconds) if soft else 0.0
         self._evict(pod, TerminationReason(EVICTED, message, grace, conditions=(disruption_target(message),)))
+        EVICTIONS.labels(shortage.signal).inc()
 
     def _evict(self, pod: Obj, cause: TerminationReason) -> None:
         meta = pod["metadata"]

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from windlass.certificates import read_validity, replace_certificate
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.serving.certificate_metrics import EXPIRY
+from windlass_hostagent.metrics import CLIENT_RENEWAL_ERRORS, CLIENT_TTL, SERVER_RENEWAL_ERRORS, SERVER_TTL
 
 RENEWALS = Resource("windlass.dev", "v1", "certificaterenewals", namespaced=False)
 MIN_INTERVAL_SECONDS = 1.0
@@ -40,12 +42,23 @@ class NodeCertificate:
                 interval = min(
                     interval, max(MIN_INTERVAL_SECONDS, (validity.expires - validity.issued).total_seconds() / 30)
                 )
-                EXPIRY.labels(self._path.stem).set(validity.expires.timestamp())
+                self._export(validity.expires)
                 if self._clock.now() >= validity.renewal:
                     await self._renew()
             except (ApiError, OSError, ValueError) as error:
                 log.warning("certificate_not_renewed", path=str(self._path), error=str(error))
+                CLIENT_RENEWAL_ERRORS.inc()
+                SERVER_RENEWAL_ERRORS.inc()
             await first(self._clock.sleep(interval), clock_jump(self._clock))
+
+    def _export(self, expires: datetime) -> None:
+        EXPIRY.labels(self._path.stem).set(expires.timestamp())
+
+        def remaining_seconds() -> float:
+            return (expires - self._clock.now()).total_seconds()
+
+        for ttl in (CLIENT_TTL, SERVER_TTL):  # one certificate serves both purposes
+            ttl.set_function(remaining_seconds)
 
     async def _renew(self) -> None:
         current = base64.b64encode(await asyncio.to_thread(self._path.read_bytes)).decode()
@@ -53,5 +66,5 @@ class NodeCertificate:
         renewed = base64.b64decode((await self._client.create(RENEWALS, body))["status"]["certificate"])
         await asyncio.to_thread(replace_certificate, self._path, renewed, [self._kubeconfig])
         expires = read_validity(self._path).expires
-        EXPIRY.labels(self._path.stem).set(expires.timestamp())
+        self._export(expires)
         log.info("certificate_renewed", path=str(self._path), expires=rfc3339(expires))

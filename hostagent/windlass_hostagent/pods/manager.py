@@ -15,6 +15,7 @@ from windlass.clock import housekeeping, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
+from windlass_hostagent.metrics import RELIST_INTERVALS, RELISTS
 from windlass_hostagent.pod_fields import priority_of
 from windlass_hostagent.pods.admission import (
     DEPENDS_ON_NODE,
@@ -438,10 +439,15 @@ class PodManager:
     async def _relist(self) -> None:
         """Wake the workers of changed sandboxes, in case events were lost, and some of the other workers in turn."""
         before: Snapshot = set()
+        clock = self._context.clock
+        began = clock.monotonic()
         for turn in itertools.count():
-            await housekeeping(self._context.clock).sleep(RELIST_SECONDS)
+            await housekeeping(clock).sleep(RELIST_SECONDS)
+            RELIST_INTERVALS.observe(clock.monotonic() - began)
+            began = clock.monotonic()
             try:
-                now = await self._snapshot()
+                with RELISTS.time():
+                    now = await self._snapshot()
             except RuntimeDriverError as error:
                 log.warning("runtime_relist_failed", error=str(error))
                 continue

@@ -20,6 +20,7 @@ from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.devices.health import with_device_health
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.fetch import next_moment, reads_since
+from windlass_hostagent.metrics import POD_STARTS, POD_SYNCS, runtime_call
 from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.extra_runtimes.errors import RuntimeUnavailableError
@@ -103,6 +104,8 @@ class PodWorker:
         self._interrupt = Interrupt()
         self._must_terminate = asyncio.Event()
         self._began = rfc3339(context.clock.now())
+        self._arrived = None if sandboxes else context.clock.monotonic()
+        """When the pod came to this agent. None once it has started, and for one that an earlier agent started."""
         self._ages = Ages(context.clock)
         self._retry = RETRY_SECONDS
         self._is_queued = False
@@ -146,6 +149,7 @@ class PodWorker:
 
     def add_sandbox(self, sandbox: SandboxStatus) -> None:
         """Take over a sandbox of an earlier agent. Call it before `run`."""
+        self._arrived = None
         self._observer.track(sandbox.id, sandbox.attempt)
         self._observed = self._observed._replace(sandboxes=[*self._observed.sandboxes, sandbox])
 
@@ -200,6 +204,7 @@ class PodWorker:
             self._wake.clear()
             self._needs_sync = False
             wait: float | None
+            began = self._context.clock.monotonic()
             try:
                 with reads_since(due_since):
                     wait = await self._sync()
@@ -208,12 +213,22 @@ class PodWorker:
                 wait = self._back_off(error)
             if not self._is_queued:
                 self._context.starts.leave(self.pod)
+                self._count_sync(began)
             if self.done or not self.is_active:
                 self._context.resizes.leave(self._uid)
             if not (self.done or self._needs_sync or self._wake.is_set()):
                 await wait_event(self._wake, self._context.clock, wait)
         self._context.starts.forget(self.pod)
         self._context.status_writes.forget(self.pod)
+
+    def _count_sync(self, began: float) -> None:
+        now = self._context.clock.monotonic()
+        # A termination lasts as long as its grace period allows, and would raise the alert for slow starts.
+        if self._stopping is None:
+            POD_SYNCS.labels("sync" if self._arrived is None else "create").observe(now - began)
+        if self._arrived is not None and self._observed.containers:
+            POD_STARTS.observe(now - self._arrived)
+            self._arrived = None
 
     def _back_off(self, error: Exception) -> float:
         meta = self.pod["metadata"]
@@ -517,7 +532,7 @@ class PodWorker:
         """Remove old attempts and their files."""
         for old in [c for c in self._observed.containers if c.id in container_ids]:
             await self._context.watchers.before_removal([old])
-            await self._context.runtime.remove_container(old.id)
+            await runtime_call("remove_container", self._context.runtime.remove_container(old.id))
             remove_attempt(self._context, self._uid, old.name, old.attempt)
 
     def _build_status(self, pod: Obj) -> Obj:

@@ -46,6 +46,7 @@ class StatsCollector:
         self._node_name = node_name
         self._data_dir = data_dir
         self._runtime = runtime
+        self._counters = CounterReader()
         self._clock = clock
         self._pods = pods
         self._volumes = volumes
@@ -114,7 +115,7 @@ class StatsCollector:
         except (RuntimeDriverError, TimeoutError, OSError) as error:
             log.warning("counters_not_read", error=str(error) or "no response")
             return {}
-        return await asyncio.to_thread(CounterReader().read, [container for container in containers if container.pid])
+        return await asyncio.to_thread(self._counters.read, [container for container in containers if container.pid])
 
     async def summary(self) -> Obj:
         """Return the Summary of the last two samples. Raises as `sample` does."""

@@ -3,9 +3,11 @@
 They are found through a container's process, so every runtime has them that reports a `pid` and names a container's
 cgroup after its ID.
 
-With cgroup v1, recent kernels count disk I/O only on devices that have an I/O limit.
+With cgroup v1, recent kernels count disk I/O only on devices that have an I/O limit. The bytes are then
+estimated, and attributed to the device of the root file system.
 """
 
+import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,6 +16,7 @@ from typing import NamedTuple
 
 from windlass.plugin.hostfs.cgroup_files import CGROUPS, PROC, container_groups, number_of, read_number, read_text
 from windlass.plugin.interfaces.runtime import ContainerStatus
+from windlass_hostagent.stats.process_io import ProcessIo
 from windlass_hostagent.stats.sample import NANOSECONDS_PER_TICK
 
 BLOCK_DEVICES = Path("/sys/dev/block")
@@ -87,15 +90,20 @@ class CounterReader:
         self._cgroups = cgroups
         self._proc = proc
         self._block_devices = block_devices
+        self._process_io = ProcessIo(proc)
 
     def read(self, containers: Iterable[ContainerStatus]) -> dict[str, Counters]:
         """Return the counters by container ID. A container that has exited, or has no cgroup of its own, is omitted."""
         found = {}
         networks: dict[str, Mapping[str, Interface]] = {}
+        uncounted = self._uncounted_root_device()
         for container in containers:
             directories = self._directories(container)
             if "memory" in directories:
                 cpu, memory, disks = _read_v1(directories)
+                if uncounted and not disks:
+                    estimate = self._process_io.read(container.id, directories["memory"])
+                    disks = {uncounted: Disk(UNKNOWN, UNKNOWN, estimate.read, estimate.written)}
             elif "" in directories:
                 cpu, memory, disks = _read_v2(directories[""])
             else:
@@ -104,7 +112,16 @@ class CounterReader:
             networks[container.sandbox_id] = interfaces
             named_disks = {self._device_name(numbers): disk for numbers, disk in disks.items()}
             found[container.id] = Counters(container.sandbox_id, cpu, memory, named_disks, interfaces)
+        self._process_io.keep_only(found)
         return found
+
+    def _uncounted_root_device(self) -> str:
+        """Return `MAJOR:MINOR` of the root file system if cgroup v1 counts no device of its driver, or else ''."""
+        text = read_text(f"{self._cgroups}/blkio/blkio.throttle.io_serviced_recursive")
+        device = Path("/").stat().st_dev
+        major = f"{os.major(device)}:"
+        is_counted = any(numbers.startswith(major) for numbers in parse_blkio(text, ""))
+        return f"{major}{os.minor(device)}" if text and not is_counted else ""
 
     def oom_kills(self, container: ContainerStatus) -> int:
         """Return how many processes of a container the kernel has killed for lack of memory.

@@ -16,6 +16,7 @@ from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.resources import container_resources
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.plan import status_entries
+from windlass_hostagent.pods.volumes.records import PodVolume
 from windlass_hostagent.stats.counters import Counters, Disk, Interface
 from windlass_hostagent.stats.sample import NodeSample
 
@@ -319,3 +320,22 @@ class KubeletMetrics(Collector):
                 for key, volume in claims.items()
             )
             yield _filled(family, labeled)
+
+
+class VolumeCounts(Collector):
+    """How many volumes the node's pods want, and how many are mounted."""
+
+    def __init__(self, volumes: Callable[[], Sequence[PodVolume]]) -> None:
+        self._volumes = volumes
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metric for the registry."""
+        family = GaugeMetricFamily(
+            "volume_manager_total_volumes", "Volumes that are wanted, and mounted", labels=["plugin_name", "state"]
+        )
+        volumes = self._volumes()
+        mounted = Counter(volume.source for volume in volumes if volume.published is not None)
+        for source, count in Counter(volume.source for volume in volumes).items():
+            family.add_metric([source, "desired_state_of_world"], count)
+            family.add_metric([source, "actual_state_of_world"], mounted[source])
+        yield family

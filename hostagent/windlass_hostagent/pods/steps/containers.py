@@ -10,6 +10,7 @@ from windlass.apimachinery.meta import annotations_of, is_sidecar
 from windlass.apis.job_pods import is_job_pod
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
 from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pods.config.docker_defaults import has_docker_defaults
 from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand_all, sources
 from windlass_hostagent.pods.config.host_devices import host_devices
@@ -182,7 +183,8 @@ async def create_container(
         await report_ignored_options(context, pod, config)
         if log_path := context.log_files.prepare(pod, name, start.attempt):
             config = replace(config, log_path=log_path)
-        container_id = await shielded(context.runtime.create_container(sandbox_id, config))
+        creating = context.runtime.create_container(sandbox_id, config)
+        container_id = await shielded(runtime_call("create_container", creating))
     except (RuntimeDriverError, OSError) as error:
         context.event(pod, "Warning", "Failed", f"Error: {error}", name)
         raise _as(error, "CreateContainerError") from error
@@ -195,7 +197,7 @@ async def create_container(
 async def start_container(context: AgentContext, pod: Obj, name: str, container_id: str) -> None:
     """Start a created container. Raises RuntimeDriverError whose reason is shown as waiting."""
     try:
-        await context.runtime.start_container(container_id)
+        await runtime_call("start_container", context.runtime.start_container(container_id))
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f"Error: {error}", name)
         raise _as(error, "RunContainerError") from error

@@ -11,6 +11,7 @@ from windlass.aio import first
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting, is_rate_limit
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver, is_host_image
+from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.pull_records import PullRecords
@@ -114,7 +115,7 @@ class ImagePuller:
         pull = self._runtime.pull_image if self.records is None else self.records.pull
         for auth in dict.fromkeys((*auths, None)):
             try:
-                await pull(image, auth)
+                await runtime_call("pull_image", pull(image, auth))
             except RuntimeDriverError as error:
                 problems.append(error)
             else:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError
 from windlass.apimachinery.meta import annotations_of
 from windlass.plugin.interfaces.runtime import EarlyAttaching, SandboxConfig, SandboxStatus
+from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.hostname import HostnameError, kernel_name
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
@@ -147,7 +148,7 @@ async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfi
 async def _run(context: AgentContext, pod: Obj, config: SandboxConfig) -> str:
     """Run the sandbox. If its handler needs the network first, attach it meanwhile, and detach it after a failure."""
     if not config.runtime_handler or config.host_network or not isinstance(context.runtime, EarlyAttaching):
-        return await context.runtime.run_pod_sandbox(config)
+        return await runtime_call("run_podsandbox", context.runtime.run_pod_sandbox(config))
     attached: list[SandboxStatus] = []
 
     async def attach(sandbox_id: str, netns_path: str) -> Sequence[str]:

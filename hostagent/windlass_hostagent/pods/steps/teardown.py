@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import ContainerStatus, SandboxStatus
 from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.steps.network import detach
@@ -14,7 +15,7 @@ async def stop_sandbox(context: AgentContext, sandbox: SandboxStatus) -> None:
     """Free the network and stop the sandbox, but keep its containers' records and logs."""
     await detach(context, sandbox)
     fail_point("agent.after_detach_network")
-    await context.runtime.stop_pod_sandbox(sandbox.id)
+    await runtime_call("stop_podsandbox", context.runtime.stop_pod_sandbox(sandbox.id))
     fail_point("agent.after_stop_sandbox")
     if context.presence is not None:
         await context.presence.after_stop(sandbox.labels.get(LABEL_UID, ""))
@@ -34,5 +35,5 @@ async def remove_sandboxes(
         meta = deleted_pod["metadata"]
         await context.watchers.before_deletion(meta["uid"], meta["namespace"] or "", containers)
     for sandbox in sandboxes:
-        await context.runtime.remove_pod_sandbox(sandbox.id)
+        await runtime_call("remove_podsandbox", context.runtime.remove_pod_sandbox(sandbox.id))
         fail_point("agent.after_remove_sandbox")

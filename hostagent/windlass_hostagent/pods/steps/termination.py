@@ -13,6 +13,7 @@ from windlass.aio import Deadline, every, first
 from windlass.apimachinery.meta import is_sidecar
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.steps.hooks import pre_stop
@@ -90,12 +91,15 @@ class Terminator:
         await first(pre_stop(self._context, pod, spec, container.id, ip), deadline.passed())
         fail_point("agent.after_pre_stop")  # also when the deadline cut the hook short
 
+    async def _call_stop(self, container_id: str, seconds: float) -> None:
+        await runtime_call("stop_container", self._context.runtime.stop_container(container_id, seconds))
+
     async def _signal(self, container_id: str, deadline: Deadline) -> None:
         """Send SIGTERM, and SIGKILL at the deadline. Start again if the deadline is shortened meanwhile."""
         while True:
             moved = deadline.moved()
             seconds = max(deadline.remaining(), MINIMUM_SECONDS)
-            if 0 in await first(self._context.runtime.stop_container(container_id, seconds), moved):
+            if 0 in await first(self._call_stop(container_id, seconds), moved):
                 return
 
     async def stop_all(self, pod: Obj, running: Sequence[ContainerStatus], deadline: Deadline, *, ip: str) -> None:

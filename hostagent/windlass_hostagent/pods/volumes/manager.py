@@ -20,6 +20,7 @@ from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, Publi
 from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
 from windlass_hostagent.fetch import Key, ObjectFetcher
+from windlass_hostagent.metrics import storage_call
 from windlass_hostagent.pod_fields import image_volumes, is_lost_path, spare_volumes, used_volumes
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.pods.volumes.attachments import AttachLimitError, LimitUpdating, NodeAttachments
@@ -325,6 +326,10 @@ class VolumeManager:
                 found.setdefault(uid, []).append(shown)
         return found
 
+    def all_volumes(self) -> list[PodVolume]:
+        """Return the volumes of all pods."""
+        return [volume for entry in list(self._pods.values()) for volume in list(entry.volumes.values())]
+
     def statistics(self) -> dict[str, int]:
         """Return the number of pods, volumes and watched objects."""
         return {
@@ -395,10 +400,11 @@ class VolumeManager:
     async def _publish(self, entry: PodVolumes, volume: PodVolume) -> None:
         """Publish one volume. A failure causes an Event and a back-off, and keeps the existing content."""
         name = volume.spec["name"]
+        plugin = self._driver_of(volume.source, volume.spec) or volume.source
         volume.stale = False
         try:
             async with asyncio.timeout(MOUNT_SECONDS):
-                published = await self._call_publish(entry, volume)
+                published = await storage_call("volume_mount", plugin, self._call_publish(entry, volume))
         except AttachLimitError as error:
             volume.failed(str(error), self._clock.monotonic())
             if isinstance(self.broker, LimitUpdating):  # first, so that the pod's replacement goes elsewhere
@@ -602,7 +608,8 @@ class VolumeManager:
         driver = self._drivers.get(driver_name)
         if driver is None:
             raise VolumeDriverError(f"driver {driver_name} is no longer installed", reason="FailedUnMount")
-        await call_driver(driver.node_unpublish_volume(target), MOUNT_SECONDS)
+        unpublishing = call_driver(driver.node_unpublish_volume(target), MOUNT_SECONDS)
+        await storage_call("volume_unmount", driver_name, unpublishing)
 
 
 async def _check_not_lost(pod: Obj, volume: Obj) -> None:

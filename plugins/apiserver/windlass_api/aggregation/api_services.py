@@ -29,6 +29,7 @@ from windlass.registry.options import RequestContext, Target
 from windlass.serving.links import StreamAbortedError
 from windlass_api.aggregation.aggregation import OPENAPI, Aggregation, Availability, aggregation_of
 from windlass_api.aggregation.front_proxy import merged_settings, own_settings
+from windlass_api.aggregation.metrics import AvailabilityMetrics
 from windlass_api.aggregation.remote import read_resources
 from windlass_api.conditions import with_condition
 from windlass_api.service_address import ServiceError, address_of
@@ -65,6 +66,7 @@ class ApiServiceController:
         authorities = (Path(config.agent_ca), Path(config.front_proxy) / "ca.crt")
         self._settings = Reloader(lambda: authorities, partial(own_settings, config.agent_ca, config.front_proxy))
         self._checks: dict[str, _Check] = {}
+        self.metrics = AvailabilityMetrics()
 
     async def run(self) -> None:
         """Reconcile every second until cancelled."""
@@ -81,6 +83,7 @@ class ApiServiceController:
         listed = self._backend.reader.list(f"{API_SERVICES.plural}.{GROUP}")
         services = {service["metadata"]["name"]: service for service in listed if is_valid_api_service(dict(service))}
         self._checks = {name: check for name, check in self._checks.items() if name in services}
+        self.metrics.keep_only(services)
         for outcome in await asyncio.gather(*map(self._reconcile, services.values()), return_exceptions=True):
             if isinstance(outcome, Exception):
                 log.warning("apiservice_reconcile_failed", exc_info=outcome)
@@ -112,6 +115,7 @@ class ApiServiceController:
             availability = await self._check(service)
             self._aggregation.record(key, availability)
         available = availability.reason in (LOCAL.reason, PASSED)
+        self.metrics.observe(name, "" if available else availability.reason)
         condition = {
             "type": AVAILABLE,
             "status": str(available),
@@ -205,4 +209,6 @@ async def _read(response: Response) -> bytes:
 
 def build(server: Server) -> ApiServiceController:
     """Return the controller."""
-    return ApiServiceController(server.own_backend, aggregation_of(server), server.settings)
+    controller = ApiServiceController(server.own_backend, aggregation_of(server), server.settings)
+    server.metrics.register(controller.metrics)
+    return controller

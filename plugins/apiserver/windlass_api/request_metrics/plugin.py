@@ -44,6 +44,9 @@ VERBS = {
 CONNECTS = frozenset({"exec", "attach", "portforward", "proxy"})
 KNOWN_PATHS = 4096
 BUCKETS = (0.001, 0.005, 0.025, 0.1, 0.5, 1.0, 5.0, 30.0, 60.0)
+"""The usual objectives for reads and writes need the bounds 1, 5 and 30."""
+STREAMS = frozenset({"WATCH", "watch", "CONNECT"})
+TERMINATIONS = (429, 504)
 
 
 class RequestLabels(NamedTuple):
@@ -139,12 +142,28 @@ class RequestMetrics(Collector):
             "Time from request to response headers.",
             labels=["verb", "group", "version", "resource", "subresource", "scope"],
         )
+        objective = HistogramMetricFamily(
+            "apiserver_request_sli_duration_seconds",
+            "The same duration without watches and connections, under the name that error budgets use.",
+            labels=["verb", "group", "version", "resource", "subresource", "scope"],
+        )
+        terminations = CounterMetricFamily(
+            "apiserver_request_terminations",
+            "Requests that were rejected because of load (429), or timed out (504).",
+            labels=["verb", "group", "version", "resource", "subresource", "scope", "code"],
+        )
         bounds = [*map(str, BUCKETS), "+Inf"]
         for labels, series in self.series.items():
             for code, count in series.codes.items():
                 total.add_metric([*labels, str(code)], count)
-            duration.add_metric(labels, [*zip(bounds, accumulate(series.buckets), strict=True)], series.seconds)
-        yield from (total, duration)
+                # An eviction also gets 429 from a PodDisruptionBudget.
+                if code in TERMINATIONS and labels.subresource != "eviction":
+                    terminations.add_metric([*labels, str(code)], count)
+            buckets = [*zip(bounds, accumulate(series.buckets), strict=True)]
+            duration.add_metric(labels, buckets, series.seconds)
+            if labels.verb not in STREAMS:
+                objective.add_metric(labels, buckets, series.seconds)
+        yield from (total, duration, objective, terminations)
 
 
 class _Collected(Collector):

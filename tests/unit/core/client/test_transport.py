@@ -6,9 +6,11 @@ from pathlib import Path
 import pytest
 import yaml
 from aiohttp import web
+from prometheus_client import REGISTRY
 
 from tests.support.waiting import most_per_iteration
 from windlass.apimachinery.scheme import Resource
+from windlass.client import request_metrics  # noqa: F401 - registers the series
 from windlass.client.client import Client
 from windlass.client.election import LeaderElector
 from windlass.client.kubeconfig import load_kubeconfig
@@ -104,6 +106,24 @@ async def test_http_sends_the_token_and_streams_lines(server):
         assert events == ["ADDED", "BOOKMARK"]
     finally:
         await client.close()
+
+
+async def test_requests_are_counted_by_their_outcome(server):
+    def counts():
+        labels = ({"method": "GET", "code": code} for code in ("200", "<error>"))
+        return [REGISTRY.get_sample_value("rest_client_requests_total", one) or 0 for one in labels]
+
+    before = counts()
+    transport = HttpTransport(server)
+    try:
+        await transport.request(HttpRequest("GET", "/get"))
+        transport.switch("http://127.0.0.1:1")
+        with pytest.raises(UnavailableError):
+            await transport.request(HttpRequest("GET", "/get"))
+    finally:
+        await transport.close()
+    assert counts() == [count + 1 for count in before]
+    assert REGISTRY.get_sample_value("rest_client_request_duration_seconds_count", {"verb": "GET"}) >= 2
 
 
 async def test_a_refused_connection_is_unavailable():

@@ -1,6 +1,7 @@
 """The eviction round: own limits first, images before pods, one pod at a time, conditions that do not flap."""
 
 import pytest
+from prometheus_client import REGISTRY
 
 from tests.support.pods import build_pod
 from windlass.errors import RuntimeDriverError
@@ -116,6 +117,13 @@ async def test_one_pod_per_round_the_greediest_first():
     assert await box.check([stats("small", GIB // 2), stats("large", GIB)], memory=GIB // 2) == ["large"]
     assert "low on resource: memory" in box.evicted[0][2]
     assert box.manager.pressure.conditions(box.clock.monotonic())["MemoryPressure"]
+
+
+async def test_an_eviction_is_counted_under_the_kubelets_name():
+    box = Box([pod("large")])
+    before = REGISTRY.get_sample_value("kubelet_evictions", {"eviction_signal": "memory.available"})
+    await box.check([stats("large", GIB)], memory=GIB // 2)
+    assert REGISTRY.get_sample_value("kubelet_evictions", {"eviction_signal": "memory.available"}) == before + 1
 
 
 async def test_a_soft_threshold_evicts_gracefully_after_its_grace_period():

@@ -136,3 +136,22 @@ def test_no_series_of_the_dashboards_is_excused_from_the_comparison():
         for name in names.split():
             assert name not in known.NOT_SERVED.split()
             assert set(labels.split()) <= set(recorded[name].split())
+
+
+def test_bytes_are_estimated_where_version_1_does_not_count_the_root_device(tmp_path):
+    machine = Machine(tmp_path, 1)
+    machine.write("cgroup/blkio/blkio.throttle.io_serviced_recursive", "Total 0\n")
+    machine.write("cgroup/blkio/pod/c1/blkio.throttle.io_serviced_recursive", "Total 0\n")
+    reader = CounterReader(tmp_path / "cgroup", tmp_path / "proc", tmp_path / "block")
+
+    def scrape(written):
+        machine.write("cgroup/memory/pod/c1/cgroup.procs", "\n".join(map(str, written)))
+        for pid, count in written.items():
+            machine.write(f"proc/{pid}/io", f"read_bytes: 1\nwrite_bytes: {count}\ncancelled_write_bytes: 7\n")
+        (disk,) = reader.read(machine.containers)["c1"].disks.values()
+        return disk
+
+    assert scrape({1: 100, 9: 50}) == Disk(-1, -1, 2, 150)
+    assert scrape({1: 100}).written_bytes == 150, "a command of `exec` has exited"
+    assert scrape({1: 130}).written_bytes == 180
+    assert list(reader.read(machine.containers)["c2"].disks) == ["/dev/sda"]

@@ -146,3 +146,24 @@ async def test_a_server_that_vanishes_during_its_check_is_unavailable(upkeep, ag
     found = await upkeep._discover(api_service("example.com"))
     assert found.reason == "FailedDiscoveryCheck"
     assert found.message.endswith("the response is truncated: connection lost")
+
+
+async def test_an_unavailable_api_has_series_until_it_is_deleted(api, upkeep):
+    def samples():
+        return {
+            (one.name, *one.labels.values()): one.value for found in upkeep.metrics.collect() for one in found.samples
+        }
+
+    name = "v1.x.example.org"
+    await api.ok("POST", SERVICES, api_service("x.example.org", "v1"))
+    await api.get(SERVICES)
+    for _ in range(2):
+        await upkeep.once()
+    assert samples() == {
+        ("aggregator_unavailable_apiservice", name): 1,
+        ("aggregator_unavailable_apiservice_total", name, "ServiceNotFound"): 1,
+    }
+    await api.ok("DELETE", f"{SERVICES}/{name}")
+    await api.get(SERVICES)
+    await upkeep.once()
+    assert samples() == {}

@@ -26,6 +26,22 @@ def test_buckets_are_cumulative_and_include_their_bound():
     assert (sample(f"{name}_count", get), sample(f"{name}_sum", get)) == (3, 100.75)
 
 
+def test_the_series_for_error_budgets():
+    metrics, registry = RequestMetrics(()), CollectorRegistry()
+    registry.register(metrics)
+    listing = RequestLabels("LIST", "", "v1", "pods", "", "cluster")
+    watch = listing._replace(verb="WATCH")
+    eviction = listing._replace(verb="POST", subresource="eviction")
+    for labels, code, seconds in ((listing, 200, 4), (listing, 504, 60), (watch, 200, 0), (eviction, 429, 0)):
+        metrics.series[labels].observe(code, seconds)
+    sample = registry.get_sample_value
+    name = "apiserver_request_sli_duration_seconds"
+    assert [sample(f"{name}_bucket", listing._asdict() | {"le": le}) for le in ("1.0", "5.0", "30.0")] == [0, 1, 1]
+    assert [sample(f"{name}_count", labels._asdict()) for labels in (listing, watch)] == [2, None]
+    assert sample("apiserver_request_terminations_total", listing._asdict() | {"code": "504"}) == 1
+    assert sample("apiserver_request_terminations_total", eviction._asdict() | {"code": "429"}) is None
+
+
 @pytest.fixture(scope="module")
 def hooks():
     manager = PluginManager(probes_imports=False)

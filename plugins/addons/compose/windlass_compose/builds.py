@@ -16,6 +16,7 @@ from windlass_compose.image_names import builders, built_names, canonical, name_
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.naming.catalog import LATEST, Catalog, Stored
 from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image, remove_tag, restoring_tags
+from windlass_compose.translation.placement import required_labels
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
 Table = Mapping[str, Any]
@@ -165,11 +166,14 @@ class _Builds:
     adopted: Collection[str]
     skipped: Collection[str]
     _images: dict[str, Image] = field(default_factory=dict)
+    _placed_platforms: dict[str, str] = field(default_factory=dict)
 
     async def image_of(self, name: str, dependents: tuple[str, ...] = ()) -> Image:
         """Return a service's image, and first build those that it may start from."""
         if name in dependents:
             raise ComposeError(f"services.{name}.build: the builds form a cycle: {' -> '.join([*dependents, name])}")
+        if name not in self._placed_platforms:
+            self._placed_platforms[name] = await self._platform_of_placement(name)
         if self._key(name) not in self._images:
             for prerequisite in self._prerequisites(name):
                 await self.image_of(prerequisite, (*dependents, name))
@@ -181,12 +185,19 @@ class _Builds:
                 raise ComposeError(f"services.{name}.build: {error}") from error
         return self._images[self._key(name)]
 
+    async def _platform_of_placement(self, name: str) -> str:
+        """Return the platform of the nodes that a service's constraints choose, or '' if it makes no difference."""
+        labels = required_labels(self.project.model["services"][name])
+        architecture = await self.builder.architecture_for(labels) if labels else ""
+        return f"linux/{architecture}" if architecture else ""
+
     def _key(self, name: str) -> str:
         """Return a key that is equal for the services that can share one build."""
         if name in self.adopted or name in self.skipped:
             return name
         service = self.project.model["services"][name]
-        return json.dumps([service.get("build"), service.get("platform")], sort_keys=True)
+        platform = service.get("platform") or self._placed_platforms[name]
+        return json.dumps([service.get("build"), platform], sort_keys=True)
 
     def _prerequisites(self, name: str) -> Iterator[str]:
         """Yield the services whose images must be built before this one's."""
@@ -221,7 +232,7 @@ class _Builds:
                 built_names(self.project.model, name)[0], service.get("platform") or ""
             )
         build = service["build"]
-        platform = _platform_of(service)
+        platform = _platform_of(service) or self._placed_platforms[name]
         if not needs_docker(build):
             return await self.builder.from_python(self._python_build(name, build), platform)
         if EXTENSION in build:

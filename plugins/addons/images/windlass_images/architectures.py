@@ -1,38 +1,55 @@
 """The architectures of the cluster's nodes, and whether they can run an image."""
 
-import asyncio
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
 
 import orjson
 
-from windlass import ApiError, ForbiddenError, NotFoundError
+from windlass import ForbiddenError, NotFoundError, Obj
 from windlass.apis.resources import NODES
 from windlass.client import Client
-from windlass_images.image import Image
+from windlass.objects import labels_of
+from windlass_images.references import ARCHITECTURE_LABEL
 from windlass_oci import platforms
 
-ARCHITECTURE_LABEL = "kubernetes.io/arch"
 
-
-async def node_architectures(client: Client, selector: str = "") -> list[str]:
+async def node_architectures(client: Client) -> list[str]:
     """Return the architecture of each Node, or the API server's if the user may not list Nodes. Raises ApiError."""
     try:
-        nodes = await client.list(NODES, label_selector=selector, metadata_only=True)
+        nodes = await client.list(NODES, metadata_only=True)
     except (ForbiddenError, NotFoundError):
         platform = str(orjson.loads((await client.raw("GET", "/version")).body).get("platform", ""))
         return [platform.removeprefix("linux/")] if platform else []
-    labels = [node["metadata"].get("labels") or {} for node in nodes["items"]]
-    return sorted(found[ARCHITECTURE_LABEL] for found in labels if ARCHITECTURE_LABEL in found)
+    return _architectures_of(nodes["items"])
 
 
-async def platform_warning(client: Client, name: str, image: Image) -> str:
-    """Return a warning if some nodes cannot run an image, or ''."""
-    config = orjson.loads(await asyncio.to_thread(image.blobs[0].path.read_bytes))
-    try:
-        present = set(await node_architectures(client))
-    except ApiError:  # the push has succeeded
-        return ""
-    matching = sorted(architecture for architecture in present if platforms.runs_on(config, architecture))
+def most_common(nodes: Sequence[Obj], selector: Mapping[str, str], resource: str) -> str:
+    """Return the most common architecture of the nodes that suit a pod. A wish that no node meets is ignored."""
+    wishes = (
+        lambda node: selector.items() <= labels_of(node).items(),
+        lambda node: not resource or node.get("status", {}).get("allocatable", {}).get(resource, "0") != "0",
+        _takes_pods,
+    )
+    for wish in wishes:
+        nodes = list(filter(wish, nodes)) or nodes
+    architectures = _architectures_of(nodes)
+    return max(architectures, key=architectures.count, default="")
+
+
+def platform_warning(name: str, specs: Sequence[Mapping[str, Any]], architectures: Collection[str]) -> str:
+    """Return a warning if some nodes can run none of an image's platforms, or ''."""
+    present = set(architectures)
+    matching = sorted(found for found in present if any(platforms.runs_on(spec, found) for spec in specs))
     if matching and len(matching) < len(present):
-        selector = f"`nodeSelector: {{{ARCHITECTURE_LABEL}: {matching[0]}}}`"
-        return f"only the {matching[0]} nodes can run {name}; give its pods {selector}"
-    return platforms.no_node_warning(name, [config], present)
+        return f"the nodes have several architectures, and {name} runs only on {', '.join(matching)}"
+    return platforms.no_node_warning(name, specs, present)
+
+
+def _architectures_of(nodes: Sequence[Obj]) -> list[str]:
+    return sorted(labels_of(node)[ARCHITECTURE_LABEL] for node in nodes if ARCHITECTURE_LABEL in labels_of(node))
+
+
+def _takes_pods(node: Obj) -> bool:
+    spec = node.get("spec") or {}
+    is_tainted = any(taint["effect"] != "PreferNoSchedule" for taint in spec.get("taints") or ())
+    return not (is_tainted or spec.get("unschedulable"))

@@ -2,23 +2,24 @@
 
 import tarfile
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
 import click
 
-from windlass import ConfigError
+from windlass import ConfigError, WindlassError
 from windlass.client import Client, HttpRequest
 from windlass.commands import Connection, plugin_options
-from windlass_images.architectures import platform_warning
+from windlass_images.architectures import node_architectures, platform_warning
 from windlass_images.building.bases import Bases, archive_path
 from windlass_images.building.cache import Cache, default_directory
 from windlass_images.image import Image
 from windlass_images.imported.deleting import delete_import
 from windlass_images.imported.storing import store_archive
 from windlass_images.options import namespace_option, reference_for
-from windlass_images.pushing import push_image
+from windlass_images.pushing import push_platforms
 from windlass_images.references import REGISTRY
 from windlass_images.remote import repository_path, send
 from windlass_oci import platforms
@@ -53,6 +54,19 @@ def _read_image(source: str, machine: str) -> tuple[Image, Sequence[str]]:
     return Image.of(config, layers), images[0].names
 
 
+def _for_architectures(source: str, image: Image, names: Sequence[str], architectures: Collection[str]) -> list[Image]:
+    """Return this machine's image, and the source's other platforms for the nodes that cannot run it."""
+    images = [image]
+    for architecture in sorted(architectures):
+        if any(platforms.runs_on(found.read_platform(), architecture) for found in images):
+            continue
+        with suppress(WindlassError):  # the source has no such platform, which the caller reports
+            other, other_names = _read_image(source, platforms.machine_of(architecture))
+            if other_names[:1] == names[:1] and platforms.runs_on(other.read_platform(), architecture):
+                images.append(other)
+    return images
+
+
 def _pack_layout(directory: Path, path: Path) -> Path:
     with tarfile.open(path, "w", dereference=True) as tar:
         for name in ("index.json", "blobs"):
@@ -78,7 +92,8 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
     """Push a local image to the cluster, for the pods of one namespace.
 
     IMAGE is an image in the local Docker, the path of an archive, or a directory with an OCI layout. NAME is by default
-    the last part of its own name. Prints the reference by digest.
+    the last part of its own name. Of several platforms, it pushes this machine's and the nodes'. Prints the reference
+    by digest.
 
     With --imported, this is the first step of `images import`. Nodes then fetch the images within five minutes.
     """
@@ -96,12 +111,15 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
     reference = reference_for(name or default_name(own_names[0]), namespace, connection)
     if reference.digest:
         raise ConfigError(f"{reference} has a digest, which only the push can determine; add NAME:TAG to the command")
-    pushed = connection.run(
-        lambda client: push_image(client, reference.namespace, reference.name, image, tag=reference.tag)
-    )
-    size = len(image.manifest) + sum(blob.size for blob in set(image.blobs))
+    architectures = set(connection.run(node_architectures))
+    images = [image] if machine else _for_architectures(source, image, own_names, architectures)
+    pushed = connection.run(lambda client: push_platforms(client, reference, images))
+    blobs = {blob for image in images for blob in image.blobs}
+    size = sum(len(image.manifest) for image in images) + sum(blob.size for blob in blobs)
     click.echo(f"pushed {reference}: sent {pushed.sent_bytes / 1e6:.2f} of {size / 1e6:.2f} MB", err=True)
-    _warn_about_platform(connection, str(reference), image)
+    warning = platform_warning(str(reference), [image.read_platform() for image in images], architectures)
+    if warning:
+        click.echo(f"warning: {warning}", err=True)
     click.echo(pushed.reference)
 
 
@@ -110,12 +128,6 @@ def _push_imported(connection: Connection, archive: Path) -> None:
         connection.run(lambda client: store_archive(client, archive, partial(click.echo, err=True)))
     except OSError as error:
         raise ConfigError(f"cannot copy {archive}: {error}") from error
-
-
-def _warn_about_platform(connection: Connection, name: str, image: Image) -> None:
-    warning = connection.run(lambda client: platform_warning(client, name, image))
-    if warning:
-        click.echo(f"warning: {warning}", err=True)
 
 
 @click.command()

@@ -17,6 +17,7 @@ from windlass.plugin.hostfs.files import atomic_file
 from windlass_oci.content import ArchiveError, ImageArchive, LayerBlob, as_archive_errors, compression_of
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
+INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
 CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
 LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
 PIECE_BYTES = 1 << 20
@@ -75,6 +76,11 @@ class Image:
     def digest(self) -> str:
         """The digest of the manifest."""
         return digest_of(self.manifest)
+
+    def read_platform(self) -> dict[str, str]:
+        """Return the platform that the configuration names."""
+        config = json.loads(self.blobs[0].path.read_bytes())
+        return {key: str(config[key]) for key in ("os", "architecture", "variant") if config.get(key)}
 
 
 def digest_of(data: bytes) -> str:

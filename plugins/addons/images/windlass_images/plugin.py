@@ -5,7 +5,7 @@ from pkgutil import resolve_name
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, DriverRegistration, KindDefinition, NodeContext, hookimpl
+from windlass import CommandRegistration, DriverContext, DriverRegistration, KindDefinition, NodeContext, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_images.command_table import COMMANDS
@@ -39,6 +39,17 @@ def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
     """Register the replication and the collection of images."""
     build = _imported("server.activation:build_maintenance")
     return [ServerRegistration("pushed-images", build, "replicates and collects pushed images", requires=RECORDS)]
+
+
+def _build_admission(_context: DriverContext) -> Any:
+    return resolve_name("windlass_images.server.placement:ImageArchitectures")()
+
+
+@hookimpl
+def register_admission_plugins() -> Sequence[DriverRegistration]:
+    """Register the placement of pods by the architectures of their pushed images."""
+    description = "keeps a pod on the nodes that can run its pushed images"
+    return [DriverRegistration("WindlassImageArchitectures", _build_admission, description)]
 
 
 def _build_provider(context: NodeContext) -> Any:

@@ -1,6 +1,7 @@
 """Pushes an image to the cluster. Only the blobs that its namespace lacks are sent."""
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -8,7 +9,7 @@ from windlass import AlreadyExistsError, ConfigError, ForbiddenError, NotFoundEr
 from windlass.aio import every
 from windlass.apis.resources import NAMESPACES
 from windlass.client import Client, HttpRequest, Transport
-from windlass_images.image import MANIFEST_TYPE, Blob, Image
+from windlass_images.image import INDEX_TYPE, MANIFEST_TYPE, Blob, Image, canonical_json, digest_of
 from windlass_images.references import MAX_NAME_LENGTH, PushedReference
 from windlass_images.remote import REPLICATION_SECONDS, repository_path, send
 
@@ -51,6 +52,22 @@ async def push_image(
     request = HttpRequest("PUT", f"{path}/manifests/{reference.version}", (), headers, image.manifest)
     await send(client.transport, request, REPLICATION_SECONDS)
     return Pushed(str(reference.pinned(image.digest)), sum(sent))
+
+
+async def push_platforms(client: Client, reference: PushedReference, images: Sequence[Image]) -> Pushed:
+    """Push an image under a tag, or several for different platforms with an index. Raises ApiError."""
+    if len(images) == 1:
+        return await push_image(client, reference.namespace, reference.name, images[0], tag=reference.tag)
+    entries = []
+    sent_bytes = 0
+    for image in images:
+        sent_bytes += (await push_image(client, reference.namespace, reference.name, image)).sent_bytes
+        entry = {"mediaType": MANIFEST_TYPE, "digest": image.digest, "size": len(image.manifest)}
+        entries.append(entry | {"platform": {"os": "linux", **await asyncio.to_thread(image.read_platform)}})
+    index = canonical_json({"schemaVersion": 2, "mediaType": INDEX_TYPE, "manifests": entries})
+    path = f"{repository_path(reference.namespace, reference.name)}/manifests/{reference.tag}"
+    await send(client.transport, HttpRequest("PUT", path, (), {"Content-Type": INDEX_TYPE}, index), REPLICATION_SECONDS)
+    return Pushed(str(reference.pinned(digest_of(index))), sent_bytes)
 
 
 def parse_reference(namespace: str, name: str) -> PushedReference:

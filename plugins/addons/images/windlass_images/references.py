@@ -12,6 +12,9 @@ REGISTRY = "windlass.internal"
 PUSHED_IMAGES = Resource("images.windlass.dev", "v1", "pushedimages")
 CONTENT = "content"
 """The subresource that authorizes pushes and pulls."""
+ARCHITECTURES = "images.windlass.dev/architectures"
+"""An annotation of a PushedImage, such as `amd64,arm64`. It is absent if the image does not name them."""
+ARCHITECTURE_LABEL = "kubernetes.io/arch"
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 MAX_NAME_LENGTH = 128
 _NAMESPACE = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"

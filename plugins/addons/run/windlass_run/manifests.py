@@ -192,7 +192,7 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
         "activeDeadlineSeconds": options.time,
         "priorityClassName": options.priority,
         "shareProcessNamespace": True,  # as process 1, Python would ignore SIGTERM and leave zombies
-        "nodeSelector": dict(options.node_selector),
+        "nodeSelector": _node_selector(package, options),
         "securityContext": _identity(options),
         "containers": [_without_empty(container)],
         "volumes": [mount.volume for mount in mounts],
@@ -204,6 +204,11 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
     accounts = {names.ACCOUNTS: f"root:x:0:0::/root:/bin/sh\nrun:x:{options.user}:{options.user}::{HOME}:/bin/sh\n"}
     annotations = accounts | share | shared_claims(spec)
     return {"metadata": {"labels": {names.LABEL: name}, "annotations": annotations}, "spec": spec}
+
+
+def _node_selector(package: Package, options: Options) -> dict[str, str]:
+    architecture = {"kubernetes.io/arch": package.architecture} if package.architecture else {}
+    return architecture | dict(options.node_selector)
 
 
 def _volume_mount(mount: _Mount, directory: str) -> Obj:

@@ -21,12 +21,16 @@ Report = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class Package:
-    """A program as the cluster has it. For an existing image, `directory` is '' and `files` are added in `CODE`."""
+    """A program as the cluster has it. For an existing image, `directory` is '' and `files` are added in `CODE`.
+
+    `architecture` is that of a built image, if the nodes have several.
+    """
 
     image: str
     directory: str
     command: Sequence[str] = ()
     files: Mapping[str, bytes] = field(default_factory=dict)
+    architecture: str = ""
 
 
 class Additions(Protocol):
@@ -70,13 +74,15 @@ async def package(  # noqa: PLR0913 - only a run has additions
                 plain.on_code(sent)
 
         build = replace(plain, base=base, on_code=on_code, settings={"collectstatic": False, **settings})
-        image = await builder.from_python(replace(build, namespace=namespace, python=python))
+        gpu = options.gpu_resource if options.gpus else ""
+        architecture = await builder.architecture_for(options.node_selector, gpu)
+        image = await builder.from_python(replace(build, namespace=namespace, python=python), architecture)
         if additions:
             image = await asyncio.to_thread(additions.complete, image)
         pushed = await push_image(client, namespace, image_name(program.home.name), image)
     if pushed.sent_bytes > 1e6:
         report(f"sent {pushed.sent_bytes / 1e6:.0f} MB")
-    return Package(pushed.reference, program.directory, program.command_with())
+    return Package(pushed.reference, program.directory, program.command_with(), architecture=architecture)
 
 
 def _with_existing_image(program: Program, options: Options) -> Package:

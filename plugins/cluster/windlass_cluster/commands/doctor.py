@@ -35,7 +35,7 @@ from windlass_cluster.doctor.problems import read_diagnosis
 from windlass_cluster.doctor.volume_backups import BACKUPS_API, CLAIMS, check_backups
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.growth.conversion import check_retired_database
-from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
+from windlass_cluster.images.busybox import ensure_busybox, other_nodes, usable_nodes
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
@@ -189,6 +189,10 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         names = usable_nodes(nodes)
         if names:
             yield from _pods(cluster, data_dir, names[:MAX_PROBED_NODES])
+        untested = other_nodes(nodes)
+        if untested:
+            detail = f"not tested on {', '.join(untested)}: this machine's busybox is for another architecture"
+            yield Finding(Level.SKIPPED, "pods", detail)
 
 
 def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Finding]:

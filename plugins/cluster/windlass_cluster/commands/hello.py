@@ -4,7 +4,7 @@ import asyncio
 import re
 import shlex
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import resources
 
@@ -25,7 +25,7 @@ from windlass.plugin.hostfs.privileges import Ability, can
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.degradations import is_unisolated
-from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
+from windlass_cluster.images.busybox import ARCHITECTURE, ensure_busybox, other_nodes, usable_nodes
 
 MANIFEST = resources.files("windlass_cluster.commands") / "hello.yaml"
 PORT = 8080
@@ -72,8 +72,18 @@ def hello(data_dir: DataDir) -> None:
     if cluster.runtime != "hollow" and not as_processes:
         ensure_busybox(cluster.server, admin_context(data_dir), usable_nodes(nodes))
     kubeconfig = data_dir.kubeconfig("admin")
-    asyncio.run(_deploy(cluster, data_dir, as_processes=as_processes))
+    manifest = _manifest_for_processes(cluster.node_name) if as_processes else _manifest_for_containers(nodes)
+    asyncio.run(_deploy(cluster, data_dir, manifest, as_processes=as_processes))
     click.echo(NEXT_STEPS.format(kubeconfig=shlex.quote(str(kubeconfig))))
+
+
+def _manifest_for_containers(nodes: Sequence[Obj]) -> bytes:
+    """Return the example, which stays on the nodes that can run this machine's busybox."""
+    if not other_nodes(nodes):
+        return MANIFEST.read_bytes()
+    config_map, deployment = yaml.safe_load_all(MANIFEST.read_bytes())
+    deployment["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": ARCHITECTURE}
+    return yaml.safe_dump_all([config_map, deployment]).encode()
 
 
 def _manifest_for_processes(node: str) -> bytes:
@@ -90,8 +100,7 @@ def _manifest_for_processes(node: str) -> bytes:
     return yaml.safe_dump_all([config_map, deployment]).encode()
 
 
-async def _deploy(cluster: Cluster, data_dir: DataDir, *, as_processes: bool) -> None:
-    manifest = _manifest_for_processes(cluster.node_name) if as_processes else MANIFEST.read_bytes()
+async def _deploy(cluster: Cluster, data_dir: DataDir, manifest: bytes, *, as_processes: bool) -> None:
     client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
     try:
         results = await apply_manifests(client, {MANIFEST.name: manifest}, namespace="default", force=True)

@@ -41,6 +41,15 @@ def usable_nodes(nodes: Iterable[Obj]) -> list[str]:
     ]
 
 
+def other_nodes(nodes: Iterable[Obj]) -> list[str]:
+    """Return the names of the Nodes that have another architecture than this machine's busybox."""
+    return [
+        node["metadata"]["name"]
+        for node in nodes
+        if node.get("status", {}).get("nodeInfo", {}).get("architecture", "") not in ("", ARCHITECTURE)
+    ]
+
+
 def ensure_busybox(server: str, context: ssl.SSLContext, nodes: Iterable[str]) -> None:
     """Import the image on each node that has none of that name. Raises ConfigError and ImagesError."""
     missing = [node for node in nodes if not _has_image(server, context, node)]

@@ -20,6 +20,7 @@ DISPENSABLE = {
     "windlass-api-metrics",
     "windlass-extensions-aggregation",
     "windlass-history",
+    "windlass-images",
 }
 """They have such a hook, but protect neither access nor data."""
 

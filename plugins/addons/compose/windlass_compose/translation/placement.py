@@ -1,6 +1,8 @@
 """The nodes that a service may run on."""
 
 import re
+from collections.abc import Mapping
+from typing import Any
 
 from windlass import Obj
 from windlass.objects import annotations_of
@@ -44,6 +46,18 @@ def add_placement(draft: Draft) -> None:
     if not (draft.is_global or is_chosen):
         _stay_on_host(draft)
     _keep_apart(draft)
+
+
+def required_labels(service: Mapping[str, Any]) -> dict[str, str]:
+    """Return the node labels that a service's constraints demand."""
+    constraints = ((service.get("deploy") or {}).get("placement") or {}).get("constraints") or ()
+    labels = {}
+    for parsed in filter(None, map(_CONSTRAINT.fullmatch, constraints)):
+        attribute, operator, value = parsed.groups()
+        if operator == "==" and (attribute in ATTRIBUTES or attribute.startswith("node.labels.")):
+            label = ATTRIBUTES.get(attribute) or attribute.removeprefix("node.labels.")
+            labels[label] = _requirement(label, "In", value)["values"][0]
+    return labels
 
 
 def _expression(draft: Draft, key: str, constraint: str) -> Obj | None:

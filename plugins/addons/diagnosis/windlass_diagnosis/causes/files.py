@@ -97,7 +97,8 @@ def wrong_format(error_line: ErrorLine, settings: Settings) -> Cause | None:
         fix = "Make `#!/bin/sh`, or its interpreter, the very first line."
         return Cause(f'the script "{path}" does not begin with a `#!` line', fix)
     because = "the program was built for another CPU architecture than the node's, or is a script without a `#!` line"
-    return Cause(because, "Build the image for the node's platform, or add that line.", is_guess=True)
+    fix = "Build the image with the node's `--platform`, choose nodes by `kubernetes.io/arch`, or add that line."
+    return Cause(because, fix, is_guess=True)
 
 
 def _no_interpreter(path: str, settings: Settings) -> Cause | None:

@@ -18,7 +18,9 @@ _DENIED = re.compile(
     r"(?<!permission )denied|unauthorized|authentication required|no basic auth|forbidden|insufficient_scope",
     re.IGNORECASE,
 )
-_PLATFORM = re.compile(r"no match for platform|no matching manifest for")
+_PLATFORM = re.compile(
+    r"no match for platform|no matching manifest for|is not built for|no image for this platform|was imported only for"
+)
 _UNKNOWN = re.compile(r"not found|manifest unknown|name unknown|does not exist", re.IGNORECASE)
 
 
@@ -55,6 +57,10 @@ def _classify(container: Container, absent_secrets: list[str]) -> Problem:
     if container.waiting_reason == "InvalidImageName":
         fix = "Write it as `[registry/]name[:tag]`, with the name in lower case."
         return certain("InvalidImageName", f'"{image}" is not a valid image name.', fix)
+    if _PLATFORM.search(detail):
+        cause = f'Image "{image}" has no version for the platform of the node.'
+        fix = "Build or import it for that platform, or choose other nodes with the node selector `kubernetes.io/arch`."
+        return certain("ImageNotFound", cause, fix)
     if container.waiting_reason == "ErrImageNeverPull":
         cause = f'Image "{image}" is not on the node, and `imagePullPolicy` is Never.'
         return certain("ImageNotFound", cause, f"Correct the name or the policy, or {IMPORT}.")
@@ -70,9 +76,6 @@ def _classify(container: Container, absent_secrets: list[str]) -> Problem:
             f"the node. Or configure a mirror, or wait: the node tries again.{_policy_advice(container)}"
         )
         return Problem("ImagePullRateLimited", cause, fix, _evidence(container, absent_secrets))
-    if _PLATFORM.search(detail):
-        cause = f'Image "{image}" has no version for the platform of the node.'
-        return certain("ImageNotFound", cause, "Build it for that platform, or use another tag.")
     if _DENIED.search(detail) and PUSHED in image + detail:
         namespace = container.pod["metadata"]["namespace"]
         cause = f'Image "{image}" was pushed to the cluster, and only its own namespace can run it, by its full name.'

@@ -14,6 +14,7 @@ import click
 from windlass.client import Client
 from windlass.commands import Connection, plugin_options
 from windlass.plugin.hostfs.files import atomic_file
+from windlass_images.architectures import node_architectures, platform_warning
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
 from windlass_images.building.scripts import inline_metadata
@@ -175,6 +176,11 @@ async def _build(options: _Options, client: Client | None, reference: PushedRefe
             click.echo(f"{reference.name}@{image.digest}")
             return
         assert client is not None
+        platform = image.read_platform()
         pushed = await push_image(client, reference.namespace, reference.name, image, tag=reference.tag)
     click.echo(f"pushed {reference}: sent {pushed.sent_bytes / 1e6:.2f} MB", err=True)
+    if options.platform:
+        warning = platform_warning(str(reference), [platform], await node_architectures(client))
+        if warning:
+            click.echo(f"warning: {warning}", err=True)
     click.echo(pushed.reference)

@@ -13,19 +13,16 @@ import orjson
 
 from windlass.apis.resources import NODES
 from windlass.client import Client
-from windlass.errors import ForbiddenError, NotFoundError
 from windlass.plugin.hostfs.files import staging_directory
 from windlass_images import local_docker
+from windlass_images.architectures import most_common, node_architectures
 from windlass_images.building.bases import Bases
 from windlass_images.building.builder import PythonBuild, build_python
 from windlass_images.building.cache import Cache, default_directory
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.image import Image
-from windlass_images.references import MAX_NAME_LENGTH
+from windlass_images.references import ARCHITECTURE_LABEL, MAX_NAME_LENGTH
 from windlass_oci import platforms
-
-ARCHITECTURE_LABEL = "kubernetes.io/arch"
-SAMPLED_NODES = 100
 
 
 def image_name(text: str) -> str:
@@ -103,6 +100,17 @@ class Builder:
             entry = await self._bases.fetch(reference, machine, pull=False)
             return Image.of(entry.blobs[0], entry.blobs[1:])
 
+    async def architecture_for(self, node_selector: Mapping[str, str], resource: str = "") -> str:
+        """Return the architecture to build for a pod's node selector and extended resource. Raises ApiError.
+
+        It is '' unless the nodes have several. The other methods accept it as `platform`.
+        """
+        client = self._bases.client
+        if client is None or len(set(await node_architectures(client))) <= 1:
+            return ""
+        nodes = await client.list(NODES)
+        return node_selector.get(ARCHITECTURE_LABEL) or most_common(nodes["items"], node_selector, resource)
+
     def _copy_from_docker(self, name: str, machine: str) -> Image:
         entry = self._bases.from_docker(name, machine)
         return Image.of(entry.blobs[0], entry.blobs[1:])
@@ -119,13 +127,7 @@ class Builder:
         """Return the most common architecture in the cluster, or the API server's if the user may not list Nodes."""
         if self._bases.client is None:
             return ""
-        try:
-            nodes = await self._bases.client.list(NODES, limit=SAMPLED_NODES, metadata_only=True)
-        except (ForbiddenError, NotFoundError):
-            return str(orjson.loads((await self._bases.client.raw("GET", "/version")).body).get("platform", ""))
-        labels = [node["metadata"].get("labels") or {} for node in nodes["items"]]
-        architectures = sorted(found[ARCHITECTURE_LABEL] for found in labels if ARCHITECTURE_LABEL in found)
-        chosen: str = max(architectures, key=architectures.count, default="")
-        if len(set(architectures)) > 1:
+        chosen = await self.architecture_for({})
+        if chosen:
             self._bases.report(f"warning: the nodes have several architectures, and the image runs only on {chosen}")
-        return chosen
+        return chosen or next(iter(await node_architectures(self._bases.client)), "")

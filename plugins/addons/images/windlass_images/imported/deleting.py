@@ -17,7 +17,7 @@ from windlass_images.imported.listing import list_imports
 from windlass_images.imported.names import NAMESPACE, TOMBSTONE, repository_of
 from windlass_images.imported.storing import delete_platform, with_name
 from windlass_images.pushing import push_image
-from windlass_images.server.usage import WORKLOADS
+from windlass_images.workloads import WORKLOADS
 from windlass_oci.content import normal_name
 
 IMAGE_FIELD = re.compile(r'"(?:image|reference)":\s*"([^"]+)"')

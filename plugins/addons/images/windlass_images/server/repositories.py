@@ -12,12 +12,12 @@ from windlass.objects import annotations_of
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.image import digest_of
 from windlass_images.imported.names import IMPORTED_NAME, is_imported
-from windlass_images.references import PUSHED_IMAGES, PushedReference
+from windlass_images.references import ARCHITECTURES, PUSHED_IMAGES, PushedReference
 from windlass_images.server.blobs import Blobs, on_disk
 from windlass_images.server.catalog import Catalog
 from windlass_images.server.errors import InvalidContentError, UnknownContentError
 from windlass_images.server.kinds import SUBJECT, reference_of
-from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
+from windlass_images.server.manifests import MAX_MANIFEST_BYTES, architectures_of, contents_of
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
@@ -127,9 +127,19 @@ class Repositories:
         annotations = {SUBJECT: contents.subject.digest} if contents.subject else {}
         if is_imported(reference) and IMPORTED_NAME in contents.annotations:
             annotations[IMPORTED_NAME] = contents.annotations[IMPORTED_NAME]
+        architectures = await self._architectures(manifest, contents)
+        if architectures:
+            annotations[ARCHITECTURES] = ",".join(architectures)
         for published in dict.fromkeys((reference.pinned(digest), reference)):
             await self._write_record(published, spec, annotations)
         return digest
+
+    async def _architectures(self, manifest: bytes, contents: Contents) -> list[str]:
+        if contents.manifests:
+            return await on_disk(architectures_of, manifest)
+        if not contents.blobs or contents.blobs[0].size > MAX_MANIFEST_BYTES:
+            return []
+        return await on_disk(architectures_of, await self._read_document(contents.blobs[0].digest))
 
     async def _gather(self, contents: Contents) -> dict[str, int]:
         """Return the size of every blob below a manifest or an index. They are all on this server afterwards."""

@@ -25,7 +25,7 @@ from windlass import (
 )
 from windlass.errors import BadRequestError, TooManyRequestsError
 from windlass.plugin.apiserver import ServerContext
-from windlass_images.image import digest_of
+from windlass_images.image import INDEX_TYPE, digest_of
 from windlass_images.imported.names import is_imported
 from windlass_images.references import CONTENT, DIGEST, PUSHED_IMAGES, PushedReference
 from windlass_images.remote import DIGEST_HEADER, OWNER_HEADER, read_limited, repository_path, without_stalls
@@ -52,7 +52,6 @@ ENDPOINT = re.compile(
 )
 REPLICA = re.compile(rf"_replicas/([0-9a-zA-Z-]{{1,64}})(?:/({DIGEST.pattern}))?")
 RANGE = re.compile(r"bytes=(?:([0-9]{1,18})-([0-9]{0,18})|-([0-9]{1,18}))")
-INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
 MAX_REQUESTS_PER_USER = 32
 """These requests hold no seat of flow control, and an upload buffers a megabyte, or a whole manifest."""
 ADMIN_GROUP = "system:masters"

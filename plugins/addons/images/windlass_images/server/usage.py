@@ -10,13 +10,7 @@ from windlass.errors import HIDDEN_OBJECTS
 from windlass.objects import annotations_of
 from windlass_images.references import REFERENCE, PushedReference
 from windlass_images.server.kinds import SUBJECT, reference_of
-
-WORKLOADS = {
-    "/apis/batch/v1": ("cronjobs", "jobs"),
-    "/apis/apps/v1": ("deployments", "statefulsets", "daemonsets", "replicasets", "controllerrevisions"),
-    "/api/v1": ("replicationcontrollers", "podtemplates", "pods"),
-}
-"""Owners come before what they create, so that a reference that moves during the search is still found."""
+from windlass_images.workloads import WORKLOADS
 
 
 async def find_references(client: Client, namespace: str) -> set[PushedReference]:

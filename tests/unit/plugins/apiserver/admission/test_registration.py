@@ -24,7 +24,8 @@ DEFAULT_ORDER = [
     "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
     "windlass-policy-dns", "windlass-topology-labels", "windlass-strict-validation",
-    *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
+    *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy",
+    "WindlassImageArchitectures", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
 LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 
@@ -34,7 +35,7 @@ LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebh
     [
         ((), DEFAULT_ORDER),
         (("windlass-pod-security",), DEFAULT_ORDER[:-1]),
-        (("windlass-admission",), [*ADD_ONS, "NodeEncryption", "PodSecurity"]),
+        (("windlass-admission",), [*ADD_ONS, "WindlassImageArchitectures", "NodeEncryption", "PodSecurity"]),
     ],
 )
 def test_order_and_blocking(blocked, expected):

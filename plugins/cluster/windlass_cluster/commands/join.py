@@ -45,7 +45,7 @@ from windlass_cluster.doctor.degradations import note_auto_warning, report_degra
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.growth.demotion import as_worker
 from windlass_cluster.growth.preflight import check_api_port
-from windlass_cluster.growth.returning import end_node_processes, has_lost_its_role, is_registered, return_as_worker
+from windlass_cluster.growth.returning import has_lost_its_role, is_registered, return_as_worker
 from windlass_cluster.joining import control_plane_keys
 from windlass_cluster.joining.bootstrap import FIXES, RANGES, JoinError, Joining, NotYetError, server_url
 from windlass_cluster.joining.claiming import note_machine
@@ -62,7 +62,7 @@ from windlass_cluster.joining.node_address import with_node_address
 from windlass_cluster.joining.resuming import WAIT_SECONDS, Resumption, has_lost_address
 from windlass_cluster.joining.waiting import keep_trying
 from windlass_cluster.lifecycle.members import run_joined
-from windlass_cluster.lifecycle.sequence import sync_ingress
+from windlass_cluster.lifecycle.sequence import end_node_processes, sync_ingress
 from windlass_cluster.lifecycle.zookeeper import check_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import check_drivers

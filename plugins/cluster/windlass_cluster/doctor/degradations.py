@@ -15,7 +15,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import host
 from windlass_cluster.encryption.host import advice
 from windlass_cluster.expiry import REJOIN
-from windlass_cluster.joining.machine import Machine
+from windlass_cluster.lifecycle.machine import Machine
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers

@@ -11,7 +11,6 @@ from urllib.parse import urlsplit
 from windlass.auth.pki import authority_hashes
 from windlass.certificates import write_private
 from windlass.cli.local.api import admin_context, fetch
-from windlass.cli.local.control_plane import GRACE_SECONDS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import report
 from windlass.errors import ConfigError
@@ -71,9 +70,3 @@ def return_as_worker(
     worker.save(data_dir)
     delete_keys(worker, data_dir)
     report(f"Deleted the keys and the ZooKeeper data that {worker.node_name} had as a control plane; volumes are kept")
-
-
-def end_node_processes(processes: ProcessTable) -> None:
-    """Stop the processes whose connections have the node's previous certificate."""
-    for name in ("hostagent", "ingress"):
-        processes.end(name, GRACE_SECONDS)

@@ -5,4 +5,7 @@
 2. `windlass join` verifies that CA against the hash that it was given, and uses the token to request a certificate
    (`windlass_api/joins/node_joins.py`).
 3. The host agent starts with that certificate, as on every other node.
+
+`prepared` makes the CA and the token before the cluster exists. `resuming` brings a worker back at a new address, and
+`claiming` keeps a copy of its disk from taking its Node.
 """

@@ -28,7 +28,7 @@ from windlass_api.certificates.api_hosts import addresses_of
 from windlass_cluster.api import Api, error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.joining.bootstrap import NotYetError
-from windlass_cluster.joining.machine import MACHINE_FILE, Machine
+from windlass_cluster.lifecycle.machine import MACHINE_FILE, Machine
 from windlass_cluster.lifecycle.ready import node_lease_path
 from windlass_cluster.volumes import purge_command
 from windlass_hostlib.node_claims import CLAIM, CLAIM_FILE, claim_of, own_claim

@@ -8,9 +8,9 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import report
 from windlass.cli.local.preflight import is_local_address
 from windlass.errors import ConfigError
+from windlass_api.certificates.api_hosts import addresses_of
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.expiry import REJOIN, check_node_certificate, describe_expiry
-from windlass_cluster.growth.returning import end_node_processes
 from windlass_cluster.hosts import host_network
 from windlass_cluster.joining.bootstrap import JoinError, NotYetError, move_node, source_address
 from windlass_cluster.joining.claiming import (
@@ -21,8 +21,9 @@ from windlass_cluster.joining.claiming import (
     note_machine,
     required_absence,
 )
-from windlass_cluster.joining.machine import Machine
 from windlass_cluster.joining.waiting import keep_trying
+from windlass_cluster.lifecycle.machine import Machine
+from windlass_cluster.lifecycle.sequence import end_node_processes
 from windlass_cluster.processes import ProcessTable
 from windlass_hostlib.node_claims import is_superseded, own_claim
 
@@ -146,10 +147,14 @@ class Resumption:
             replace(current, follows_address=recorded.follows_address).save(self.data_dir)
 
     def _is_superseded(self, server: str) -> bool:
-        """In an outage this returns False, and the agent finds out."""
+        """Return whether the Node shows another claim or address. False in an outage, after which the agent checks."""
         with closing(node_api(self.known, self.data_dir, server)) as api:
             node = api.get(f"/api/v1/nodes/{self.known.node_name}")
-        return bool(node) and is_superseded(node, own_claim(self.data_dir.agent(self.known.node_name)))
+        if not node:
+            return False
+        addresses = addresses_of(node)
+        is_elsewhere = bool(addresses) and self.known.node_ip not in addresses
+        return is_elsewhere or is_superseded(node, own_claim(self.data_dir.agent(self.known.node_name)) or 0)
 
     def _move(self, node: Cluster, server: str = "") -> None:
         servers = [server] if server else known_servers(node, self.data_dir)

@@ -202,6 +202,12 @@ def stop_keeping_pods(
             processes.release(record.name)
 
 
+def end_node_processes(processes: ProcessTable) -> None:
+    """Stop the processes whose connections have the node's previous certificate."""
+    for name in ("hostagent", "ingress"):
+        processes.end(name, GRACE_SECONDS)
+
+
 def release_node_address(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
     """Stop the processes that use the cluster's previous Node address, and remove it if `up` had added it."""
     if processes.running():

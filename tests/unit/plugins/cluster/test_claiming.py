@@ -13,7 +13,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.joining import claiming, resuming
 from windlass_cluster.joining.bootstrap import NotYetError
 from windlass_cluster.joining.claiming import Absence, Claim, required_absence
-from windlass_cluster.joining.machine import Machine
+from windlass_cluster.lifecycle.machine import Machine
 from windlass_hostlib.node_claims import CLAIM, own_claim
 
 WORKER = Cluster("", "hollow", 0, "worker", "192.0.2.20", "", joined="https://192.0.2.1:6443")

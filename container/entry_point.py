@@ -69,9 +69,9 @@ def run_cluster(command: Sequence[str]) -> int:
 def main(options: Sequence[str]) -> int:
     """Return the container's exit code."""
     try:
-        lock_volume(DATA_DIR)
         boot()
         uplink = read_uplink()
+        lock_volume(DATA_DIR)
         forward_to_loopback(uplink)
     except StartError as error:
         sys.stderr.write(f"error: {error}\n")

@@ -1,3 +1,4 @@
+# ruff: noqa: INP001 - the scripts in this folder import it
 """Let Docker's published ports reach what listens on the container's loopback address.
 
 Docker forwards to the container's own address, so a Compose port such as `127.0.0.1:5432:5432` would stay closed.

@@ -1,3 +1,4 @@
+# ruff: noqa: INP001 - the scripts in this folder import it
 """Make a container look like a machine that has just booted."""
 
 import errno

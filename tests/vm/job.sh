@@ -41,11 +41,8 @@ guestbook() {
         eventually eval "curl -sm 20 $url | grep 'Ada was here'"
 }
 
-# The shell would outlive its child without memory.oom.group.
 oom_kill() {
-    kubectl run hog --restart=Never --image=busybox:local --overrides='{"spec": {"containers": [{"name": "hog",
-        "image": "busybox:local", "command": ["sh", "-c", "while :; do dd if=/dev/zero of=/dev/null bs=64M count=1; done"],
-        "resources": {"limits": {"memory": "16Mi"}}}]}}' &&
+    windlass apply -f tests/vm/hog.yaml &&
         eventually eval "field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep OOMKilled"
 }
 

@@ -1,4 +1,7 @@
-"""The jobs in this folder, on Debian 13 with systemd, cgroup v2 and the distribution's Docker. Run them with `make test-vm`."""
+"""The jobs in this folder, on Debian 13 with systemd, cgroup v2 and the distribution's Docker. Run them with `make test-vm`.
+
+The job `arm64` has a smaller machine of its own. What only one job needs is built by `build-JOB.sh`.
+"""
 
 import os
 import re
@@ -10,7 +13,7 @@ import pytest
 
 HERE = Path(__file__).parent
 MACHINE = Path(os.environ.get("WINDLASS_VM_DIR", HERE.parents[1] / "build/vm"))
-JOBS = ("main", "zookeeper", "conversion", "containerd", "oci", "csi", "wireguard", "nfs")
+JOBS = ("main", "zookeeper", "conversion", "containerd", "oci", "csi", "wireguard", "nfs", "container", "arm64")
 CHECKS = [
     (job, name)
     for job in JOBS
@@ -27,7 +30,7 @@ EMULATION = [
 QEMU = [
     "qemu-system-x86_64",
     *(("-accel", "kvm") if HAS_KVM else EMULATION),
-    *("-smp", "2", "-m", "3072", "-nic", "none"),
+    *("-m", "3072", "-nic", "none"),
     *("-cpu", "Nehalem"),  # NumPy's wheels need x86-64-v2, which QEMU's default CPU lacks
     *("-display", "none", "-no-reboot", "-kernel", MACHINE / "vmlinuz", "-initrd", MACHINE / "initrd.img"),
 ]
@@ -37,6 +40,15 @@ if not HAS_KVM:
     KERNEL += " systemd.setenv=JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"  # the optimizing compiler would take minutes
     KERNEL += " clearcpuid=cx16"  # the emulated cmpxchg16b can corrupt the flags, which ends in a double fault
 WITHOUT_DOCKER = " systemd.mask=docker.service systemd.mask=docker.socket systemd.mask=containerd.service"
+ARM64 = MACHINE / "arm64"
+ARM64_QEMU = [
+    *("qemu-system-aarch64", "-machine", "virt", *EMULATION),
+    *("-smp", "1", "-m", "2048", "-nic", "none"),
+    *("-cpu", "cortex-a72"),  # a Raspberry Pi 4's. Later ones have pointer authentication, which is slow to emulate
+    *("-display", "none", "-no-reboot", "-kernel", ARM64 / "vmlinuz", "-initrd", ARM64 / "initrd.img"),
+    *("-append", "console=ttyAMA0 quiet panic=-1 mitigations=off init_on_alloc=0"),
+    *("-drive", f"file={ARM64}/disk.img,format=raw,if=virtio,cache=unsafe"),
+]
 
 pytestmark = [pytest.mark.root, pytest.mark.debootstrap, pytest.mark.timeout(7200)]
 
@@ -49,20 +61,37 @@ def run_job(job):
     for boot in (1, 2) if "$BOOT" in (HERE / f"{job}-job.sh").read_text() else (1,):
         log = MACHINE / f"{job}-job-{boot}.log"
         options = [
+            *("-smp", "1" if job == "container" else "2"),  # the other jobs check the weights of two CPUs
             *("-append", f"{kernel} systemd.setenv=JOB={job} systemd.setenv=BOOT={boot}"),
             *("-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"),
             *("-serial", f"file:{MACHINE}/{job}-boot-{boot}.log", "-serial", f"file:{log}"),
         ]
+        if job == "container":
+            options += ["-drive", f"file={MACHINE}/docker.img,format=raw,if=virtio,cache=unsafe"]
         subprocess.run([*QEMU, *options], check=True, stdin=subprocess.DEVNULL)
         output += log.read_text(errors="replace")
     return output
+
+
+def run_arm64_job():
+    log = MACHINE / "arm64-job-1.log"
+    subprocess.run([*ARM64_QEMU, "-serial", f"file:{log}"], check=True, stdin=subprocess.DEVNULL)
+    return log.read_text(errors="replace")
 
 
 @pytest.fixture(scope="module")
 def console(outside):
     """Build the machine, and return a function that runs each job once. QEMU uses KVM if the machine has it."""
     subprocess.run([*outside, HERE / "build-image.sh", MACHINE], check=True)
-    return cache(run_job)
+
+    @cache
+    def output_of(job):
+        builder = HERE / f"build-{job}.sh"
+        if builder.exists():
+            subprocess.run([*outside, builder, MACHINE], check=True)
+        return run_arm64_job() if job == "arm64" else run_job(job)
+
+    return output_of
 
 
 @pytest.mark.parametrize(("job", "name"), CHECKS)

@@ -1,6 +1,7 @@
 """The page about laptops, with the container's real entry point. tests/vm/container-job.sh has the real image and Docker."""
 
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,7 @@ def laptop(tmp_path):
         "HOME": str(tmp_path),
         "KUBECONFIG": str(tmp_path / "windlass.kubeconfig"),
         "ENGINE": str(engine),
+        "PYTHON": sys.executable,
         "ADDRESS": "172.30.0.2",
     }
     shell = Shell(environment, tmp_path)

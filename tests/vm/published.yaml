@@ -1,0 +1,14 @@
+# The hello example at the ports that the cluster's container publishes.
+apiVersion: v1
+kind: Service
+metadata: {name: hello-lb}
+spec: {type: LoadBalancer, selector: {app: hello}, ports: [{port: 8000, targetPort: 8080, nodePort: 30080}]}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: hello}
+spec:
+  rules:
+    - host: hello.example
+      http:
+        paths: [{path: /, pathType: Prefix, backend: {service: {name: hello-lb, port: {number: 8000}}}}]

@@ -29,7 +29,7 @@ class Targets:
 def choose_targets(path: Path, architectures: Mapping[str, str]) -> Targets:
     """Choose among nodes with these architectures. All get an archive that cannot be read, and report its problem."""
     try:
-        with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, scratch=staging_directory()) as archive:
+        with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, scratch=Path(staging_directory())) as archive:
             return _targets_of(archive, architectures)
     except (WindlassError, OSError, ValueError):
         return Targets(list(architectures))

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from windlass import Attributes, Obj
+from windlass import Attributes, Obj, ObjView
 from windlass.objects import annotations_of
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.imported.names import IMPORTED_NAME, NAMESPACE, TOMBSTONE, platform_of, repository_of
@@ -10,7 +10,7 @@ from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server.nodes import is_node
 
 
-def imported_name(record: Obj) -> str:
+def imported_name(record: ObjView) -> str:
     """Return the name of the imported image of which a PushedImage is a tag, or ''."""
     name = annotations_of(record).get(IMPORTED_NAME, "")
     spec = record["spec"]

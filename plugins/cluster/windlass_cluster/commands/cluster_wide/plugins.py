@@ -5,6 +5,7 @@ import tomllib
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -18,13 +19,14 @@ from windlass.errors import BadRequestError, ConfigError, PluginError
 from windlass.plugin.reports.comparing import shortened
 from windlass_cluster.commands.cluster_wide.session import call, follow
 from windlass_cluster.commands.options import connection_options
+from windlass_cluster.resolving.platforms import OLDEST_GLIBC, Platform
 from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
 from windlass_cluster.rollouts.machine.wheels import download
 from windlass_cluster.rollouts.model import SETTLE_SECONDS, Change, File, Plugin, Rollout, RolloutError, files_of
 from windlass_cluster.rollouts.plugins import effects, removal, transfer
 from windlass_cluster.rollouts.plugins.overview import OPT_IN
-from windlass_cluster.rollouts.plugins.planning import Choices, Planner, build_for, is_for
+from windlass_cluster.rollouts.plugins.planning import Choices, Planner, build_for, is_for, later_machines
 from windlass_cluster.rollouts.progress import SKIPPED, describe_progress
 
 
@@ -56,6 +58,15 @@ def _check_selector(_context: click.Context, _option: click.Parameter, text: str
 )
 @click.option("--config", "config_path", type=FILE, help="TOML file with the plugin's [plugins.config.NAME].")
 @click.option("-U", "--upgrade", is_flag=True, help="Take the latest versions, even if the installed ones suffice.")
+@click.option(
+    "--platform",
+    "architectures",
+    multiple=True,
+    metavar="PLATFORM",
+    help="Also store the wheels for machines of this platform that join later, such as linux/arm64. Repeatable.",
+)
+@click.option("--python", "pythons", multiple=True, metavar="VERSION", help="Like --platform, for a version of Python.")
+@click.option("--glibc", default=OLDEST_GLIBC, show_default=True, help="Oldest C library of those machines.")
 @click.option("-i", "--index-url", help="Package index.  [default: from pip's configuration]")
 @click.option("--extra-index-url", multiple=True, help="Additional package index. Repeatable.")
 @click.option("-f", "--find-links", multiple=True, help="Folder or page with wheels. Repeatable.")
@@ -80,6 +91,7 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
         before = _wait_for_same(connection, description)
         machines = _check_machines(connection)
         targets = [machine for machine in machines if machine.report.accepts and machine.report.environment]
+        targets += _later_machines(targets, options)
         download_installed = partial(download, resolver.directory, partial(_read_stored, connection))
         planner = Planner(resolver, before.installed, download_installed)
         plan = planner.plan(requests, targets, choices)
@@ -134,6 +146,17 @@ def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int,
         change = Change(description=description, settle_seconds=settle_seconds)
         _roll_out(connection, change, _check_machines(connection), before, remaining)
     output.report(f"Uninstalled from the cluster: {', '.join(names)}")
+
+
+def _later_machines(targets: Sequence[Machine], options: dict[str, Any]) -> list[Machine]:
+    """Return placeholders for --platform and --python. Each option defaults to the values that the cluster has."""
+    if not (options["architectures"] or options["pythons"]):
+        return []
+    markers = [machine.report.environment["markers"] for machine in targets]
+    architectures = options["architectures"] or [one["platform_machine"] for one in markers]
+    pythons = options["pythons"] or [one["python_version"] for one in markers]
+    platforms = [Platform.parse(*pair, options["glibc"]) for pair in product(architectures, pythons)]
+    return later_machines(list(dict.fromkeys(platforms)), next(machine for machine in targets if machine.is_live))
 
 
 def _pip_options(options: dict[str, Any]) -> list[str]:

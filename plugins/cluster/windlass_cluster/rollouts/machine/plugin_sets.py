@@ -175,7 +175,11 @@ def _choose_wheels(plugin: Plugin, environment: Environment) -> list[File]:
         wheels = {parse_wheel_filename(wheel.name)[0]: wheel for wheel in files_of(build)}
         return [wheel for name, wheel in wheels.items() if name not in (*installed, OWN_DISTRIBUTION)]
     reason = reasons[0] if reasons else "no wheel was recorded"
-    raise RolloutError(f"{plugin.name} {plugin.version} was not resolved for this machine: {reason}; install it again")
+    markers = environment["markers"]
+    raise RolloutError(
+        f"{plugin.name} {plugin.version} was not resolved for this machine: {reason}; install it again with "
+        f"`--cluster --platform {markers['platform_machine']} --python {markers['python_version']}`"
+    )
 
 
 def _check_libraries(host: Host, entries: Sequence[Entry]) -> None:

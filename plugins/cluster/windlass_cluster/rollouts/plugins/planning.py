@@ -15,6 +15,7 @@ from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.minimum_version import version_error
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Build, describe_platform, find_mismatch, supports
+from windlass_cluster.resolving.platforms import Platform, environment_of
 from windlass_cluster.resolving.problem import Request
 from windlass_cluster.resolving.resolution import Resolution
 from windlass_cluster.resolving.resolver import Resolver
@@ -51,6 +52,37 @@ def build_for(plugin: Plugin, machine: Machine) -> Build | None:
     return next((build for build in plugin.builds if not find_mismatch(build, machine.report.environment)), None)
 
 
+def check_requests(requests: Sequence[Request]) -> None:
+    """Raise PluginError for a request that names Windlass, or the same plugin as another."""
+    names = [request.name for request in requests]
+    for request in requests:
+        if request.name == OWN_DISTRIBUTION:
+            raise PluginError(f"{request.source} is Windlass itself; install it with `windlass upgrade`")
+        if names.count(request.name) > 1:
+            raise PluginError(f"{request.name} is named twice; for several platforms, use its name and --find-links")
+
+
+def check_is_plugin(wheel: Wheel) -> None:
+    """Raise PluginError unless Windlass would load a plugin from the wheel."""
+    if not wheel.entry_points:
+        raise PluginError(
+            f"{wheel.name} {wheel.version} is not a plugin: it has no entry point in the group `windlass`"
+        )
+    # Windlass's own packages come first on the path, so the plugin's code would never run.
+    check_packages(module.partition(".")[0] for module in wheel.entry_points.values())
+
+
+def later_machines(platforms: Sequence[Platform], model: Machine) -> list[Machine]:
+    """Return a placeholder for the machines of each platform that will join. They have the libraries of `model`."""
+    machines = []
+    for platform in platforms:
+        environment = environment_of(platform, model.report.environment["distributions"])
+        # As a control plane, it gets every plugin, whatever labels its node will have.
+        report = replace(model.report, name=str(platform), is_control_plane=True, environment=environment)
+        machines.append(Machine(report, is_live=True, labels={}))
+    return machines
+
+
 class Planner:
     """Resolves the requests for one machine after another. A machine that can run an earlier result gets that one.
 
@@ -68,13 +100,8 @@ class Planner:
     def plan(self, requests: Sequence[Request], machines: Sequence[Machine], choices: Choices) -> Plan:
         """Return the plan for the machines that accept rollouts. Blocks. Raises PluginError, naming the machines."""
         names = [request.name for request in requests]
+        check_requests(requests)
         for request in requests:
-            if request.name == OWN_DISTRIBUTION:
-                raise PluginError(f"{request.source} is Windlass itself; install it with `windlass upgrade`")
-            if names.count(request.name) > 1:
-                raise PluginError(
-                    f"{request.name} is named twice; for several platforms, use its name and --find-links"
-                )
             self._plan.plugins[request.name] = self._draft(request, choices)
         failures: dict[str, list[str]] = {}
         for machine in machines:
@@ -151,12 +178,7 @@ class Planner:
 
     def _record(self, resolution: Resolution) -> None:
         root = resolution.wheels[0]
-        if not root.entry_points:
-            raise PluginError(
-                f"{root.name} {root.version} is not a plugin: it has no entry point in the group `windlass`"
-            )
-        # Windlass's own packages come first on the path, so the plugin's code would never run.
-        check_packages(module.partition(".")[0] for module in root.entry_points.values())
+        check_is_plugin(root)
         self._plan.wheels |= {wheel.sha256: wheel for wheel in resolution.wheels}
         self._chosen |= {wheel.name: wheel for wheel in resolution.wheels}
         plugin = self._plan.plugins[root.name]

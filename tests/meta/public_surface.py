@@ -41,7 +41,7 @@ MODULES += [
 PLUGIN_MODULES = ["windlass_dashboard", "windlass_diagnosis", "windlass_scheduler.offline", "windlass_hostlib.kubelet"]
 PLUGIN_MODULES += ["windlass_cluster.backup_contents", "windlass_images.public", "windlass_cli.public"]
 PLUGIN_MODULES += ["windlass_oci.content", "windlass_oci.platforms", "windlass_oci.pulls", "windlass_hostlib.workers"]
-PLUGIN_MODULES += ["windlass_runtime.executor"]
+PLUGIN_MODULES += ["windlass_runtime.executor", "windlass_cluster.wheelhouse"]
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 INTERNAL = {
     ("windlass.aio", "heartbeat"),

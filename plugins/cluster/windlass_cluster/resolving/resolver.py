@@ -14,7 +14,7 @@ from packaging.utils import canonicalize_name
 
 from windlass.cli.installing import write_placeholder
 from windlass.cli.local.output import warn
-from windlass.errors import PluginError
+from windlass.errors import ConfigError, PluginError
 from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Environment, describe_platform, supports
@@ -84,6 +84,15 @@ class Resolver:
         wheel = Wheel.read(next(destination.glob("*.whl")))
         self._from_source.add(wheel.sha256)
         return wheel
+
+    def build_release(self, source: str) -> Wheel:
+        """Like `build`, but a bare word such as `windlass` is a folder, never a name in a package index."""
+        if "://" in source:
+            return self.build(source)
+        path = Path(source).expanduser().resolve()
+        if not path.exists():
+            raise ConfigError(f"{source} does not exist; give Windlass's wheel, a clone's folder, or git+URL@TAG")
+        return self.build(str(path))
 
     def url_of(self, filename: str) -> str:
         """Return the URL from which PyPI or its mirror serves a resolved wheel, or ''."""

@@ -12,7 +12,7 @@ from windlass_cluster.resolving.wheels import Wheel
 from windlass_cluster.rollouts.client import Machine
 from windlass_cluster.rollouts.machine.releases import check_dependents, choose_build
 from windlass_cluster.rollouts.model import Report, RolloutError
-from windlass_cluster.rollouts.upgrade.checks import Release, check_restart, check_upgrade
+from windlass_cluster.rollouts.upgrade.checks import Release, check_restart, check_upgrade, is_up_to_date
 
 
 def machine(name, version="0.3.0", commit="a", *, problem="", stopped=(), accepts=True):
@@ -92,3 +92,11 @@ def test_a_library_that_another_package_rejects_is_not_installed(tmp_path):
     install("site", "strict", "1", "click<9")
     with pytest.raises(RolloutError, match="strict 1 needs click<9, but the upgrade installs 9"):
         check_dependents(tmp_path / "site", tmp_path / "release")
+
+
+def test_a_cluster_is_up_to_date_only_if_machines_respond_and_all_of_them_have_the_commit():
+    target = Release("0.3.0", "a")
+    off = replace(machine("off", commit="b"), is_live=False)
+    assert is_up_to_date([machine("m1"), off], target)
+    assert not is_up_to_date([machine("m1"), machine("m2", commit="b")], target)
+    assert not is_up_to_date([off], target)

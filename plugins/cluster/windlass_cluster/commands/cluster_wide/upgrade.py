@@ -15,6 +15,7 @@ from windlass.cli.options import FILE, data_dir_option
 from windlass.errors import ConfigError, PluginError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.backup import PASSPHRASE_VARIABLE, backup, passphrase_option
+from windlass_cluster.commands.cluster_wide.bundles import is_bundle, load_bundle
 from windlass_cluster.commands.cluster_wide.session import call, follow
 from windlass_cluster.resolving.resolution import Resolution
 from windlass_cluster.resolving.resolver import Resolver
@@ -22,7 +23,14 @@ from windlass_cluster.resolving.wheels import Wheel
 from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
 from windlass_cluster.rollouts.model import SETTLE_SECONDS, Change, Rollout, RolloutError
 from windlass_cluster.rollouts.progress import SKIPPED
-from windlass_cluster.rollouts.upgrade.checks import RESTART, UPGRADE, Release, check_restart, check_upgrade
+from windlass_cluster.rollouts.upgrade.checks import (
+    RESTART,
+    UPGRADE,
+    Release,
+    check_restart,
+    check_upgrade,
+    is_up_to_date,
+)
 from windlass_cluster.store.encryption import key_in_use
 
 
@@ -38,6 +46,7 @@ from windlass_cluster.store.encryption import key_in_use
     show_default=True,
     help="How long a machine must stay healthy before the next one has its turn.",
 )
+@click.option("--if-outdated", is_flag=True, help="Exit with 0 if every machine already has the release.")
 @click.option("--cancel", is_flag=True, help="Return all machines from the upgrade that is in progress.")
 @kubeconfig_options
 @data_dir_option
@@ -48,32 +57,39 @@ def upgrade(  # noqa: PLR0913 - one per option
     no_backup: bool,
     passphrase_file: Path | None,
     settle_seconds: int,
+    if_outdated: bool,
     cancel: bool,
     kubeconfig: Path | None,
     context: str,
     data_dir: DataDir,
 ) -> None:
-    """Upgrade Windlass on every machine to SOURCE: a wheel, a clone's folder or a git URL. Pods keep running.
+    """Upgrade Windlass on every machine to SOURCE: a wheel, a clone's folder, a git URL or a bundle.
 
     After the checks and a backup, the control planes and then the workers switch one at a time. If one does not come
-    back healthy, all return to the previous version. The upgrade continues if this command is interrupted.
+    back healthy, all return to the previous version. Pods keep running. The upgrade continues if this command is
+    interrupted. A bundle also brings its plugins and images, and needs no package index.
     """
     if bool(source) == cancel:
         raise click.UsageError("give either SOURCE or --cancel")
     if no_backup and (backup_file or passphrase_file):
         raise click.UsageError("--no-backup cannot be combined with --backup or --passphrase-file")
+    if source and is_bundle(Path(source)):
+        load_bundle(Path(source), click.get_current_context())
     connection = connect(data_dir, kubeconfig, context)
     before = call(connection, Rollouts.read)
     if not source:
         _cancel(connection, before)
         return
     with Resolver() as resolver:
-        wheel = _build(resolver, source)
+        wheel = resolver.build_release(source)
         target = Release.of_wheel(wheel)
         description = f"the upgrade to Windlass {target}"
         rollout = before
         if not _is_resumed(before, description):
             machines = _read_machines(connection)
+            if if_outdated and is_up_to_date(machines, target):
+                _summarize_unchanged(machines, target)
+                return
             resolutions = _resolve(resolver, wheel, check_upgrade(machines, target))
             if not no_backup:
                 _back_up(connection, data_dir, backup_file, passphrase_file)
@@ -94,16 +110,6 @@ def restart_cluster(connection: Connection, settle_seconds: int) -> None:
         rollout = call(connection, lambda rollouts: rollouts.start(change, machines, after=before))
     finished = follow(connection, rollout)
     _summarize(finished, "restarted", "run `windlass restart` there if it has kept running")
-
-
-def _build(resolver: Resolver, source: str) -> Wheel:
-    """Build the wheel. A bare word such as `windlass` is a folder here, never a name in a package index."""
-    if "://" in source:
-        return resolver.build(source)
-    path = Path(source).expanduser().resolve()
-    if not path.exists():
-        raise ConfigError(f"{source} does not exist; give Windlass's wheel, a clone's folder, or git+URL@TAG")
-    return resolver.build(str(path))
 
 
 def _is_resumed(rollout: Rollout, description: str) -> bool:
@@ -172,6 +178,13 @@ def _cancel(connection: Connection, rollout: Rollout) -> None:
     if not call(connection, lambda rollouts: rollouts.cancel("it was cancelled")).is_active:
         raise RolloutError("the upgrade has already finished")
     report(f"cancelled {rollout.change.description}; `windlass status` shows the machines as they return")
+
+
+def _summarize_unchanged(machines: Sequence[Machine], target: Release) -> None:
+    report(f"Windlass {target} already runs on {', '.join(machine.name for machine in machines if machine.is_live)}")
+    for machine in machines:
+        if not machine.is_live:
+            warn(f"{machine.name} does not respond; run this command again when it is back")
 
 
 def _summarize(rollout: Rollout, result: str, advice: str) -> None:

@@ -73,6 +73,11 @@ def check_upgrade(machines: Sequence[Machine], target: Release) -> list[Machine]
     return outdated
 
 
+def is_up_to_date(machines: Sequence[Machine], target: Release) -> bool:
+    """Return whether some machines respond, and all of those have the release. Pure."""
+    return {Release.of_report(machine.report) for machine in machines if machine.is_live} == {target}
+
+
 def _restart_problems(machine: Machine) -> Iterator[str]:
     if not machine.is_live:
         return

@@ -10,6 +10,7 @@ from packaging.requirements import Requirement
 from tests.support.small_wheels import linux, write_wheel
 from windlass.errors import PluginError
 from windlass.version import __version__
+from windlass_cluster.resolving.platforms import Platform
 from windlass_cluster.resolving.problem import Request
 from windlass_cluster.resolving.resolution import follow_dependencies
 from windlass_cluster.resolving.wheels import Wheel
@@ -18,7 +19,7 @@ from windlass_cluster.rollouts.client import MAX_FILE_BYTES, MAX_STORED_BYTES, M
 from windlass_cluster.rollouts.model import Phase, Plugin, Report, Rollout, RolloutError
 from windlass_cluster.rollouts.plugins import removal, transfer
 from windlass_cluster.rollouts.plugins.overview import Overview, overview_of, read_overview
-from windlass_cluster.rollouts.plugins.planning import Choices, Planner
+from windlass_cluster.rollouts.plugins.planning import Choices, Planner, build_for, later_machines
 
 X86 = "py3-none-manylinux_2_17_x86_64"
 
@@ -169,3 +170,16 @@ def test_the_overview_shows_the_machines_that_exist_and_warns_once_the_rollout_h
 
 def test_a_cluster_that_never_had_a_rollout_has_no_overview():
     assert read_overview(SimpleNamespace(get=lambda _path: {}), None, []) is None
+
+
+def test_an_installed_plugin_gains_a_build_for_machines_that_join_later(index):
+    control = machine("control")
+    index.publish("demo", "1", tag=X86)
+    index.plan("demo", machines=[control])
+    arm = index.publish("demo", "1", tag="py3-none-manylinux_2_28_aarch64")
+
+    index.plan("demo", machines=[control, *later_machines([Platform("aarch64", "3.13")], control)])
+
+    joining = machine("joining", python="3.13", cpu="aarch64")
+    assert build_for(index.installed["demo"], joining)["files"] == [arm.as_file()]
+    assert X86 in build_for(index.installed["demo"], control)["files"][0]["filename"]

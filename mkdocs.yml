@@ -57,6 +57,7 @@ nav:
       - operate/production.md
       - operate/multi_node.md
       - operate/unattended.md
+      - operate/offline.md
       - operate/high_availability.md
       - operate/monitoring.md
       - operate/history.md

@@ -26,7 +26,7 @@ def sites(tmp_path_factory):
         a, b, c = net.behind(home, "a", 10), net.behind(home, "b", 11), net.behind(other, "c", 10)
         machines = [Machine(host.name, host.data_dir, host.enter, "--runtime=process") for host in (cp, a)]
         shell = OperatorsShell(dict(os.environ), net.root, {"machine1": "cp", "machine2": "a"}, machines=machines)
-        shell.follow_example("operate/multi_node.md")
+        shell.follow_example("operate/multi_node.md#join-a-machine")
         cluster = net.administrators_view(cp)
         net.join(cp, b, c)
         yield SimpleNamespace(**net.hosts | {"net": net}, cluster=cluster, pods=Servers(cluster, cp, a, b, c))

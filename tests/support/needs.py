@@ -11,7 +11,7 @@ from tests.support.browser import find_chromium
 from windlass.plugin.hostfs.privileges import Ability, lacking
 from windlass.testing.dockerd import busybox_path
 
-PRIVILEGED_MARKERS = ("root", "docker", "containerd", "cni", "wireguard", "apt", "debootstrap")
+PRIVILEGED_MARKERS = ("root", "docker", "containerd", "cni", "wireguard", "apt", "debootstrap", "sshd", "systemd")
 """Their tests need all the privileges of a node."""
 
 
@@ -135,6 +135,8 @@ NEEDS: dict[str, Callable[[], str]] = {
     "promtool": lambda: "" if shutil.which("promtool") else "needs Debian package promtool or prometheus",
     "openssl": lambda: "" if shutil.which("openssl") else "needs Debian package openssl",
     "sqlite3": lambda: "" if shutil.which("sqlite3") else "needs Debian package sqlite3",
+    "sshd": lambda: "" if shutil.which("ssh") and Path("/usr/sbin/sshd").exists() else "needs Debian package openssh-server",
+    "systemd": lambda: "" if Path("/lib/systemd/systemd").exists() else "needs Debian package systemd",
     "git": lambda: "" if shutil.which("git") else "needs Debian package git",
     "compiler": lambda: "" if shutil.which("cc") else "needs Debian package gcc",
 }

@@ -22,10 +22,10 @@ KUBECTL_COMMANDS = """
 """
 CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
 COMMANDS_OUTSIDE_CORE = """
-    abandon-writes backup compose config convert cordon create dashboard demote describe diff doctor drain
-    encrypt-secrets erase-history exec explain fence hello history host hostagent images ingress join logs port-forward
-    queues recover remove replay reset-identity restore rollout rotate-ca run runs scale service storage token top
-    uncordon unfence upgrade usage users volumes why
+    abandon-writes backup bundle compose config convert cordon create dashboard demote describe diff doctor drain
+    encrypt-secrets erase-history exec explain fence hello history host hostagent images ingress join logs machines
+    port-forward queues recover remove replay reset-identity restore rollout rotate-ca run runs scale service storage
+    token top uncordon unfence upgrade usage users volumes why
 """
 """The commands that core alone lacks."""
 SYNONYMS = {

@@ -66,9 +66,12 @@ def package_manager() -> str:
     return next((manager for manager in _COMMANDS if shutil.which(manager)), "")
 
 
-def install_command(*packages: str) -> str:
-    """Return the command that installs packages on this machine, or '' if none is known. Pass Debian's names."""
-    manager = package_manager()
+def install_command(*packages: str, manager: str = "") -> str:
+    """Return the command that installs packages, or '' if none is known. Pass Debian's names.
+
+    `manager` is a result of `package_manager`, by default that of this machine.
+    """
+    manager = manager or package_manager()
     names = [_NAMES.get(package, {}).get(manager, package) for package in packages]
     if not manager or not all(names):
         return ""

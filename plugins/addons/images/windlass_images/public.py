@@ -9,6 +9,7 @@ from windlass_images.programs.additions import with_files
 from windlass_images.programs.program import Program, is_shared
 from windlass_images.pushing import push_image
 from windlass_images.references import PushedReference
+from windlass_images.saving import save_image
 
 __all__ = [
     "NEVER_SENT",
@@ -21,5 +22,6 @@ __all__ = [
     "image_name",
     "is_shared",
     "push_image",
+    "save_image",
     "with_files",
 ]

@@ -44,6 +44,11 @@ MAIN_JOBS = [
     ),
     main_job("images", f"{INTEGRATION}/images/test_commands.py::test_an_archive_is_pushed_run_listed_and_deleted"),
     main_job(
+        "machines",
+        f"{INTEGRATION}/machines/test_bundle_command.py::test_a_bundle_has_each_platforms_wheels_and_the_images",
+        needs=["images"],
+    ),
+    main_job(
         "notify",
         f"{INTEGRATION}/notify/test_commands.py::test_targets_are_added_tested_listed_and_removed",
         needs=["diagnosis"],

@@ -48,7 +48,7 @@ class Bases:
         entry = None if pull else self.cache.load(key)
         if entry:
             return entry
-        if not pull and await asyncio.to_thread(_is_in_docker, base, machine):
+        if not pull and await asyncio.to_thread(is_in_docker, base, machine):
             return await asyncio.to_thread(self.from_docker, base, machine)
         from windlass_images.building.pulling import pull_from_registry  # noqa: PLC0415 - most builds pull nothing
 
@@ -100,7 +100,8 @@ class Bases:
         return entry.blobs[0]
 
 
-def _is_in_docker(name: str, machine: str) -> bool:
+def is_in_docker(name: str, machine: str) -> bool:
+    """Return whether the local Docker has an image that runs on a `uname -m`. Blocks."""
     try:
         inspected = local_docker.inspect_image(name)
     except local_docker.DockerError:

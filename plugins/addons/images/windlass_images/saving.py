@@ -1,0 +1,30 @@
+"""Save an image of the local Docker or of a registry as an archive, for any platform."""
+
+import asyncio
+from typing import IO
+
+from windlass.errors import WindlassError
+from windlass_images.building.bases import DOCKER_PREFIX, Bases, is_in_docker
+from windlass_images.building.cache import Cache, default_directory
+from windlass_images.image import Image, write_archive
+from windlass_oci.content import parse_base_configuration
+
+
+def save_image(name: str, machine: str, file: IO[bytes]) -> str:
+    """Write the archive of an image for a `uname -m`, and return the image's name with its tag. Blocks.
+
+    The local Docker's image is used if it has that platform. Otherwise the registry is queried, with the user's
+    `docker login`. Raises WindlassError and OSError.
+    """
+    bases = Bases(Cache(default_directory()), None, lambda _: None)
+    source = DOCKER_PREFIX + name if is_in_docker(name, machine) else name
+    try:
+        config, *layers = asyncio.run(bases.fetch(source, machine, pull=True)).blobs
+        parse_base_configuration(config.path.read_bytes(), machine)
+    except ValueError as error:
+        raise WindlassError(str(error)) from error
+    tagged = name.removeprefix(DOCKER_PREFIX)
+    if ":" not in tagged.rpartition("/")[2]:
+        tagged += ":latest"
+    write_archive(Image.of(config, layers), tagged, file)
+    return tagged

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.support.disconnects import run_and_disconnect
 from tests.support.python_images import write_files
 from tests.support.repository import ROOT
 from tests.support.run_user import RunUser, busybox_tools
@@ -135,3 +136,29 @@ def test_a_run_equals_the_local_command(user, tmp_path, name):
     assert set(different) == set(program.different), "\n".join(lines)
     assert bool(program.limit) == bool(different)
     assert program.limit in " ".join((ROOT / "docs/python/limits.md").read_text().split())
+
+
+@pytest.fixture
+def endless(user, tmp_path):
+    """Write a program that prints until /tmp/go exists, and return the options for a command in its project."""
+    script = "until [ -e /tmp/go ]; do echo step; usleep 100000; done; echo weights >model"
+    write_files(tmp_path, {"requirements.txt": "", "job.sh": script})
+    return {"cwd": tmp_path, "env": user.environment}
+
+
+def test_a_run_continues_after_its_connections_are_lost(user, endless, tmp_path):
+    submitted = run_and_disconnect([*user.run, "sh", "job.sh"], "both sockets", user.running_pod, **endless)
+    assert submitted.exit_code == 141
+    pod = user.running_pod()["metadata"]
+    attach = [*user.windlass, "runs", "attach", pod["labels"]["windlass.dev/run"]]
+    for way in ("both pipes", "hang-up without a signal"):
+        assert run_and_disconnect(attach, way, user.running_pod, **endless).exit_code
+    for command in ([*user.windlass, "exec", pod["name"], "--", "touch", "/tmp/go"], attach):
+        subprocess.run(command, check=True, capture_output=True, timeout=TIMEOUT_SECONDS, **endless)
+    assert (tmp_path / "model").read_text() == "weights\n"
+
+
+def test_a_reader_that_exits_cancels_the_run_with_a_message(user, endless):
+    outcome = run_and_disconnect([*user.run, "sh", "job.sh"], "stdout pipe", lambda: None, **endless)
+    assert outcome.exit_code == 141
+    assert "cancelled, and the reader of its output has exited" in outcome.remaining

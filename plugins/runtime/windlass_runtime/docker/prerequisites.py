@@ -185,7 +185,7 @@ def _connect(endpoint: str, timeout_seconds: float) -> HTTPConnection:
         address = urlsplit(endpoint)
         kind = HTTPSConnection if address.scheme == "https" else HTTPConnection
         return kind(address.netloc, timeout=timeout_seconds)
-    connection = HTTPConnection("localhost")
+    connection = HTTPConnection("localhost", timeout=timeout_seconds)
     connection.sock = socket.socket(socket.AF_UNIX)
     connection.sock.settimeout(timeout_seconds)
     try:

@@ -53,8 +53,9 @@ def run_cluster(command: Sequence[str]) -> int:
         up = subprocess.Popen(command, env={**os.environ, "NOTIFY_SOCKET": str(NOTIFY_SOCKET)})  # noqa: S603 - no shell
         exited = os.pidfd_open(up.pid)
         while True:
-            readable, _, _ = select.select([signals, exited, notifications], [], [])
-            if signals in readable or exited in readable:
+            readable, _, _ = select.select([signals.fileno(), exited, notifications.fileno()], [], [])
+            is_stopped = signals.fileno() in readable
+            if is_stopped or exited in readable:
                 break
             if notifications.recv(4096) == b"READY=1":
                 READY.touch()
@@ -63,7 +64,7 @@ def run_cluster(command: Sequence[str]) -> int:
         os.close(exited)
         up.terminate()
         code = up.wait()
-        return 0 if signals in readable else code
+        return 0 if is_stopped else code
 
 
 def main(options: Sequence[str]) -> int:

@@ -85,7 +85,7 @@ from windlass_hostagent.services.protected_addresses import ProtectedAddresses
 from windlass_hostagent.services.proxier import ServiceProxier
 from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
-from windlass_hostagent.stats.exposition import KubeletMetrics
+from windlass_hostagent.stats.exposition import KubeletMetrics, VolumeCounts
 from windlass_hostagent.workers.runner import WorkerRunner
 from windlass_hostlib.following import NodeAccess, NodeFollowing
 from windlass_hostlib.presence import PresenceProviding
@@ -227,6 +227,8 @@ class HostAgent:
         node = RuntimeNode(runtime, clock, self.maintenance.stats.containers, is_simulated=self.is_simulated)
         self.context.watchers.add(settings.workers, node)
         self._registry.register(KubeletMetrics(settings.node_name, self.pods.pods, self.maintenance.stats.volume_usage))
+        if self.context.volumes is not None:
+            self._registry.register(VolumeCounts(self.context.volumes.all_volumes))
         workers = Gauge("windlass_hostagent_pods", "Pods with a worker on this node", registry=self._registry)
         workers.set_function(lambda: len(self.pods.pods()))
         queued = Gauge("windlass_hostagent_queued_pods", "Pods that wait for a start slot", registry=self._registry)

@@ -130,10 +130,10 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
 def _store_in_cluster(archive: Path, data_dir: DataDir) -> str:
     """Run `images push --imported`, which belongs to an add-on. Return why the cluster has no copy, or ''."""
     ctx = click.get_current_context()
-    push = images.get_command(ctx, "push")
-    if push is None or all(parameter.name != "imported" for parameter in push.params):
-        return "the plugin windlass-images is not loaded"
     try:
+        push = images.get_command(ctx, "push")  # it raises if the configuration blocks the command
+        if push is None or all(parameter.name != "imported" for parameter in push.params):
+            return "the plugin windlass-images is not loaded"
         ctx.invoke(push, source=str(archive), imported=True, data_dir=data_dir, kubeconfig=data_dir.kubeconfig("admin"))
     except WindlassError as error:
         return str(error)

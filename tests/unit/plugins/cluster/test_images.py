@@ -12,7 +12,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import images
-from windlass_cluster.commands.images import human_size, rows_of
+from windlass_cluster.commands.images import _store_in_cluster, human_size, rows_of
 from windlass_cluster.images.upload import ImagesError
 
 NODES = {"items": [{"metadata": {"name": "n1"}}, {"metadata": {"name": "n2"}}]}
@@ -88,6 +88,18 @@ def test_an_import_without_a_copy_in_the_cluster_says_what_will_not_happen(run, 
     assert (done.exit_code, done.stdout) == (0, "n1: app:1\nn2: app:1\n")
     assert "a node that joins later, is off or loses an image will not get it" in done.stderr
     assert run.problem in done.stderr
+
+
+@pytest.mark.parametrize("setting", ['blocked = ["windlass-images"]', 'disabled = ["commands/images push"]'])
+def test_an_import_works_without_the_add_on(run, nodes, tmp_path, monkeypatch, setting):
+    monkeypatch.setattr(images, "_store_in_cluster", _store_in_cluster)
+    (tmp_path / "windlass.toml").write_text(f"[plugins]\n{setting}\n")
+    recorded = {"config": str(tmp_path / "windlass.toml")}
+    monkeypatch.setattr("windlass.cli.plugin_commands.recorded_options", lambda _data_dir: recorded)
+    done = run("import", run.archive)
+    assert (done.exit_code, done.stdout) == (0, "n1: app:1\nn2: app:1\n")
+    assert "the cluster has no copy" in done.stderr
+    assert "is in [plugins]" in done.stderr
 
 
 def program_for(architecture):

@@ -382,7 +382,7 @@ def test_another_machine_joins_with_a_token(hosts, machine, tmp_path):
         for verb, address in (("del", machine.ip), ("add", moved)):
             cidr = f"{address}/{link['addr_info'][0]['prefixlen']}"
             cluster.run(*machine.enter(["ip", "address", verb, cidr, "dev", link["ifname"]]))
-        assert f"no longer has the Node address {machine.ip}" in there("status", check=False).stdout
+        assert f"no longer has the Node address {machine.ip}" in there("status", check=False).stderr
         assert "laptop has joined" in there(*join, "--node-name", "laptop").stdout
         cluster.wait(
             lambda: cluster.request("GET", "/api/v1/nodes/laptop")["status"]["addresses"][0]["address"] == moved

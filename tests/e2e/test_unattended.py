@@ -176,6 +176,6 @@ def test_prepared_control_planes_join_at_once_and_a_clone_does_not(tmp_path, mon
         assert third.run("up")[0] == 0
         for command in (["up"], ["up", f"--node-ip={clone.host.address}"], join):
             status, printed = clone.run(*command)
-            print(printed)
             assert status == 1, printed
+        assert "is a copy of node cp3" in printed
         wait_ready_at_own_addresses(lan.internet.administrators_view(first.host), [first, second, third])

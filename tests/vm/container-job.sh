@@ -34,7 +34,7 @@ starts_and_serves() {
 
 load_balancer_and_ingress() {
     responds Hello http://127.0.0.1:8000/ && responds Hello -H Host:hello.example http://127.0.0.1/ &&
-        responds Hello -k https://127.0.0.1/ -H Host:hello.example
+        responds Hello -k -H Host:secure.example https://127.0.0.1/
 }
 
 ports_stay_on_the_laptop() { ! lan curl -ksm 5 https://192.0.2.10:6443/livez && ! lan curl -sm 5 http://192.0.2.10:8000/; }

@@ -8,7 +8,11 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata: {name: hello}
 spec:
+  tls: [{hosts: [secure.example]}]  # without any such entry, port 443 stays closed
   rules:
     - host: hello.example
+      http:
+        paths: [{path: /, pathType: Prefix, backend: {service: {name: hello-lb, port: {number: 8000}}}}]
+    - host: secure.example
       http:
         paths: [{path: /, pathType: Prefix, backend: {service: {name: hello-lb, port: {number: 8000}}}}]

@@ -88,6 +88,7 @@ from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics, VolumeCounts
 from windlass_hostagent.workers.runner import WorkerRunner
 from windlass_hostlib.following import NodeAccess, NodeFollowing
+from windlass_hostlib.node_claims import own_claim
 from windlass_hostlib.presence import PresenceProviding
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
@@ -316,7 +317,8 @@ class HostAgent:
                 else previous_pod_cidrs(self.settings.data_dir, self.settings.cluster_cidrs)
             )
             wanted = node_object(self.settings.node_name, cidrs, static, labels)
-            node = self.registered = self.context.node = await register_node(self._client, wanted, self._clock)
+            claim = own_claim(self.settings.data_dir)
+            node = self.registered = self.context.node = await register_node(self._client, wanted, self._clock, claim)
             log.info("node_registered", node=self.settings.node_name, pod_cidr=pod_cidrs(node))
             if (node.get("status") or {}).get("conditions"):  # an earlier agent has reported
                 await renew_while_starting(self._client, self.settings.node_name, self._clock)

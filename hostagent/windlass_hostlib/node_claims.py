@@ -12,6 +12,7 @@ from windlass import ObjView
 from windlass.objects import annotations_of
 
 CLAIM = "windlass.dev/claim"
+"""The annotation of a Node with the number of its latest claim."""
 CLAIM_FILE = "claim"
 
 

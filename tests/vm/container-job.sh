@@ -67,7 +67,6 @@ stops_cleanly() {
 
 # The kubeconfig of the first start is used from here on.
 starts_again() {
-    modprobe br_netfilter
     docker start windlass && inside host-kubeconfig >/dev/null && has_started 2 && kubectl get nodes
 }
 

@@ -138,3 +138,34 @@ async def test_a_damaged_record_is_written_again(context, tmp_path):
     (tmp_path / FILE).write_text("[")
     await context.imported_images.sync()
     assert NAME in (tmp_path / FILE).read_text()
+
+
+async def test_a_deletion_removes_only_that_imported_image(context, site):
+    site.local["other:1"] = "pulled"
+    await context.imported_images.sync()
+    assert not await context.imported_images.delete("other:1")
+    assert await context.imported_images.delete(NAME)
+    assert site.local == {"other:1": "pulled"}
+
+
+async def test_an_image_that_was_pulled_in_an_imports_place_is_not_deleted(context, site):
+    site.local["other:1"] = "pulled"
+    await context.imported_images.sync()
+    site.local[NAME] = "pulled"
+    await context.imported_images.delete(NAME)
+    assert site.local == {"other:1": "pulled", NAME: "pulled"}
+
+
+async def test_a_failed_pull_gives_no_local_image_that_was_never_imported(context, site):
+    site.offered = []
+    await context.imported_images.sync()
+    site.local[NAME] = "private"
+    with pytest.raises(RuntimeDriverError, match="no such host"):
+        await version_for(context, "Always")
+
+
+async def test_a_node_without_the_clusters_copies_still_records_an_import(site, context, tmp_path):
+    imported = ImportedImages(ImportParts(site, site, ImageProviders(), None, context.clock), tmp_path)
+    site.local[NAME] = "own"
+    await imported.add([NAME])
+    assert await imported.names() == {NAME}

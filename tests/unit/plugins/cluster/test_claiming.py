@@ -133,3 +133,10 @@ def test_only_an_address_that_join_chose_is_followed(data_dir, monkeypatch, foll
 def test_a_damaged_record_is_an_empty_one(data_dir, content):
     (data_dir.root / "machine.json").write_text(content)
     assert Machine.load(data_dir) == Machine()
+
+
+@pytest.mark.parametrize("code", [401, 404])
+def test_a_node_that_was_deleted_is_left_to_the_join(api, data_dir, code, monkeypatch):
+    monkeypatch.setattr(api, "fetch", lambda *_: (code, b"{}"))
+    Claim(WORKER, data_dir).make(Absence.NEVER)
+    assert own_claim(data_dir.agent(WORKER.node_name)) is None

@@ -155,7 +155,7 @@ class Bundle:
         manifest = replace(self.manifest, targets=list(targets), plugins=[], images=[])
         names = {PACKAGES, manifest.windlass, *(name for target in targets for name in target.libraries)}
         with zipfile.ZipFile(self.path) as program:
-            modules = {name: program.read(name) for name in program.namelist() if name != MANIFEST}
+            modules = {name: program.read(name) for name in program.namelist()}
         with scratch_directory() as directory:
             files = {name: self.extract(name, directory) for name in sorted(names)}
             write_bundle(manifest, files, modules, output)

@@ -209,3 +209,9 @@ def test_upgrade_names_an_incomplete_bundle(bundles, tmp_path):
     (tmp_path / "cut.bundle").write_bytes(bundles["2.0"].read_bytes()[:-100])
     command = [sys.executable, "-m", "windlass.cli", "upgrade", tmp_path / "cut.bundle"]
     assert "is incomplete" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
+
+
+def test_an_environment_of_another_python_is_not_replaced(machine, bundles):
+    (machine.prefix / "bin").mkdir(parents=True)
+    (machine.prefix / "bin/windlass").touch()
+    assert f"is not for Python {HERE.python}" in machine.install(bundles["1.0"], "--replace").stderr

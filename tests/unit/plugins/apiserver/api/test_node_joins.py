@@ -11,6 +11,7 @@ from windlass.auth.pki import CertificateAuthority, signing_request
 from windlass.auth.revocation import is_revoked
 from windlass.certificates import certified_hosts
 from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL, addresses_of
+from windlass_api.joins.node_joins import NodeJoinHandler
 
 JOINS = "/apis/windlass.dev/v1/nodejoins"
 BOOTSTRAPPER = {"user": "system:bootstrap:abcdef", "groups": ("system:bootstrappers", "system:authenticated")}
@@ -238,3 +239,20 @@ async def test_a_token_does_not_move_a_ready_node(api, join, monkeypatch):
     assert "may be a copy" in (await join(addresses=("192.0.2.8",))).json["message"]
     await report(api, "new", "Unknown")
     assert (await join(addresses=("192.0.2.8",))).status == 201
+
+
+async def test_a_node_that_returns_during_a_move_keeps_its_address(api, join, move, monkeypatch):
+    await join()
+    await join("other", addresses=("192.0.2.8",), machine="two")
+    await report(api, "other", "True")
+    monkeypatch.setattr(NodeJoinHandler, "_address_errors", lambda *_: [])  # it was lost when the request was checked
+    assert (await move("192.0.2.8")).status == 409
+    assert await addresses(api, "other") == {"192.0.2.8"}
+
+
+async def test_only_the_condition_ready_makes_a_node_lost(api, join, move):
+    await join()
+    await join("other", addresses=("192.0.2.8",), machine="two")
+    conditions = [{"type": "MemoryPressure", "status": "Unknown"}, {"type": "Ready", "status": "True"}]
+    await api.patch("/api/v1/nodes/other/status", {"status": {"conditions": conditions}})
+    assert (await move("192.0.2.8")).status == 422

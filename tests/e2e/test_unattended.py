@@ -31,6 +31,8 @@ def form_cluster(lan, order):
     for machine in machines.values():
         machine.wait_exited()
     assert not list(machines["a"].files.rglob("ca.key"))
+    for machine in machines.values():
+        assert (machine.host.data_dir / "rollouts/default").read_text() == "accept"
     cluster = lan.internet.administrators_view(machines["cp"].host)
     wait_ready_at_own_addresses(cluster, machines.values())
     return machines, cluster

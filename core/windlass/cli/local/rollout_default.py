@@ -25,9 +25,12 @@ class Default(StrEnum):
         write_atomically(data_dir.rollout_default, self, sync=True)
 
 
-def note_new_machine(data_dir: DataDir) -> None:
-    """Record the default of a data directory that has never had a cluster. Call it before the CA is created."""
+def note_new_machine(data_dir: DataDir, *, has_prepared_ca: bool = False) -> None:
+    """Record the default of a data directory that has never had a cluster. Call it before the CA is created.
+
+    A CA that is there already belongs to an existing cluster, unless it was prepared for a new one.
+    """
     if not data_dir.cluster_file.exists():
-        founds_cluster = not (data_dir.pki / "ca.crt").exists()
+        founds_cluster = has_prepared_ca or not (data_dir.pki / "ca.crt").exists()
         default = Default.ACCEPT if founds_cluster else Default.NEW
         default.record(data_dir)

@@ -54,7 +54,7 @@ from windlass_cluster.growth.preflight import check_api_port, check_objects_foll
 from windlass_cluster.hosts import simulated
 from windlass_cluster.joining.claiming import forget_claim
 from windlass_cluster.joining.network_choice import check_network_host
-from windlass_cluster.joining.prepared import Prepared
+from windlass_cluster.joining.prepared import INSTALLED_CA, Prepared
 from windlass_cluster.joining.resuming import WAIT_SECONDS, Resumption
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import DEFAULT_PORTS, check_ingress
@@ -380,7 +380,7 @@ def start(
 
     `joins` is the API server of the cluster that this machine is joining.
     """
-    note_new_machine(data_dir)
+    note_new_machine(data_dir, has_prepared_ca=(data_dir.root / INSTALLED_CA).exists())
     note_config_changes(known, cluster, data_dir)
     note_auto_warning(cluster, data_dir, drivers)
     if cluster.joined:

@@ -34,7 +34,6 @@ BOUNDED_ELSEWHERE = {
     "windlass_hostagent/dns_server/upstream.py _over_tcp": "its caller has a deadline",
     "windlass_hostagent/pods/probes/dial.py _open": "each probe and hook has a deadline",
     "windlass_images/building/backends/frontend.py build": "a build step shows its output, and ends with the command",
-    "windlass_machines/embedded/loading.py _run": "each `windlass` command has deadlines, and prints its progress",
     "windlass_storage/commands.py run": "the agent's `call_driver` has a deadline",
     "windlass_cluster/commands/service.py _start": "`windlass up` has deadlines, and prints its progress",
     "windlass_cluster/growth/watchdog.py up_on_failure": "`windlass up` has deadlines",

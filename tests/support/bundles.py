@@ -22,6 +22,7 @@ def main():
     call = {{"arguments": sys.argv[1:], "links": os.environ.get("PIP_FIND_LINKS"), "index": os.environ.get("PIP_INDEX_URL")}}
     with open(pathlib.Path(sys.prefix, "calls"), "a") as file:
         print(json.dumps(call), file=file)
+    print("working", file=sys.stderr, flush=True)
     return int(sys.argv[1] == os.environ.get("FAILING_COMMAND"))
 """
 """A `windlass` that records its calls in its environment."""

@@ -135,7 +135,9 @@ NEEDS: dict[str, Callable[[], str]] = {
     "promtool": lambda: "" if shutil.which("promtool") else "needs Debian package promtool or prometheus",
     "openssl": lambda: "" if shutil.which("openssl") else "needs Debian package openssl",
     "sqlite3": lambda: "" if shutil.which("sqlite3") else "needs Debian package sqlite3",
-    "sshd": lambda: "" if shutil.which("ssh") and Path("/usr/sbin/sshd").exists() else "needs Debian package openssh-server",
+    "sshd": lambda: (
+        "" if shutil.which("ssh") and Path("/usr/sbin/sshd").exists() else "needs Debian package openssh-server"
+    ),
     "systemd": lambda: "" if Path("/lib/systemd/systemd").exists() else "needs Debian package systemd",
     "git": lambda: "" if shutil.which("git") else "needs Debian package git",
     "compiler": lambda: "" if shutil.which("cc") else "needs Debian package gcc",

@@ -51,7 +51,7 @@ def test_failing_machines_are_not_changed_and_the_others_are_added_again(pair):
 
     assert done.returncode == 1
     assert done.stdout == "second: machine2 is Ready, runtime hollow\n"
-    assert f"run `ssh {unknown.address}` once, and check the machine's host key" in done.stderr
+    assert f"run `ssh -F ssh_config {unknown.address}` and check the host key" in done.stderr
     assert "it does not run systemd" in done.stderr
     assert f"not added: {unknown.address}, {without_systemd.address};" in done.stderr
     assert "installing Windlass" not in done.stderr

@@ -7,7 +7,7 @@ from windlass.errors import WindlassError
 from windlass_images.building.bases import DOCKER_PREFIX, Bases, is_in_docker
 from windlass_images.building.cache import Cache, default_directory
 from windlass_images.image import Image, write_archive
-from windlass_oci.content import parse_base_configuration
+from windlass_oci import platforms
 
 
 def save_image(name: str, machine: str, file: IO[bytes]) -> str:
@@ -18,13 +18,13 @@ def save_image(name: str, machine: str, file: IO[bytes]) -> str:
     """
     bases = Bases(Cache(default_directory()), None, lambda _: None)
     source = DOCKER_PREFIX + name if is_in_docker(name, machine) else name
-    try:
-        config, *layers = asyncio.run(bases.fetch(source, machine, pull=True)).blobs
-        parse_base_configuration(config.path.read_bytes(), machine)
-    except ValueError as error:
-        raise WindlassError(str(error)) from error
+    config, *layers = asyncio.run(bases.fetch(source, machine, pull=True)).blobs
+    image = Image.of(config, layers)
+    platform = image.read_platform()
+    if platforms.preference(platform, machine) is None:
+        raise WindlassError(f"it is only for {'/'.join(platform.values())}")
     tagged = name.removeprefix(DOCKER_PREFIX)
     if ":" not in tagged.rpartition("/")[2]:
         tagged += ":latest"
-    write_archive(Image.of(config, layers), tagged, file)
+    write_archive(image, tagged, file)
     return tagged

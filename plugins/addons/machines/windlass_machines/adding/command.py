@@ -21,6 +21,7 @@ from windlass_machines.adding.invitation import invitation
 from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.adding.steps import Adder, Candidate, show_progress
 from windlass_machines.embedded.contents import scratch_directory
+from windlass_machines.signals import sigterm_interrupts
 
 CONCURRENT_WORKERS = 8
 FILE = click.Path(path_type=Path, exists=True, dir_okay=False)
@@ -76,7 +77,7 @@ def add(destinations: Sequence[str], data_dir: DataDir, *, control_plane: bool, 
     if len(destinations) > 1 and (options["node_name"] or options["node_ip"]):
         raise click.UsageError("--node-name and --node-ip are for one machine; add the machines one at a time")
     ssh.check_installed()
-    with ExitStack() as stack:
+    with sigterm_interrupts(), ExitStack() as stack:
         installers = Installers(options["bundle"], stack.enter_context(scratch_directory()))
         invited = stack.enter_context(invitation(data_dir, control_plane=control_plane))
         invited = replace(invited, server=options["server"] or invited.server)

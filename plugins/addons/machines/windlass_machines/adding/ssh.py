@@ -83,7 +83,7 @@ def logged_in(destination: str, options: Sequence[str]) -> Iterator[Session]:
     with tempfile.TemporaryDirectory(prefix="windlass-ssh-", dir="/tmp") as directory:  # a socket's path must be short
         ssh += ["-S", f"{directory}/control"]
         try:
-            _open_shared_connection(ssh, destination)
+            _open_shared_connection(ssh, destination, by_hand=shlex.join(["ssh", *options, destination]))
             yield Session(destination, [*ssh, "-o", "ControlMaster=no", "--", destination])
         finally:
             closing = [*ssh, "-O", "exit", "--", destination]
@@ -116,7 +116,7 @@ def _effective_settings(ssh: Sequence[str], destination: str) -> dict[str, str]:
     return {key: value for key, _, value in pairs}
 
 
-def _open_shared_connection(ssh: Sequence[str], destination: str) -> None:
+def _open_shared_connection(ssh: Sequence[str], destination: str, by_hand: str) -> None:
     sharing = _as_options(["ControlMaster=yes", f"ControlPersist={IDLE_SECONDS}"])
     with tempfile.TemporaryFile("w+", errors="replace") as output:  # the connection would keep a pipe open
         try:
@@ -133,9 +133,9 @@ def _open_shared_connection(ssh: Sequence[str], destination: str) -> None:
         output.seek(0)
         printed = output.read()
     if done.returncode:
-        advice = f"make `ssh {destination} true` work first"
+        advice = f"make `{by_hand} true` work first"
         if "Host key verification failed" in printed:
-            advice = f"run `ssh {destination}` once, and check the machine's host key"
+            advice = f"run `{by_hand}` and check the host key, or pass `-o StrictHostKeyChecking=accept-new`"
         raise MachineError(f"cannot log in; {advice}:\n  {_last_lines(printed.splitlines())}")
 
 

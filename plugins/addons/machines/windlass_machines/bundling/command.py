@@ -18,6 +18,7 @@ from windlass_machines.bundling.writing import write
 from windlass_machines.embedded.contents import KEPT_NAME, Bundle, scratch_directory, sha256_of
 from windlass_machines.embedded.main import describe
 from windlass_machines.embedded.programs import BundleError
+from windlass_machines.signals import sigterm_interrupts
 
 
 @click.command()
@@ -63,7 +64,7 @@ def bundle(source: str, output: Path, plugins: Sequence[str], images: Sequence[s
     machines = list(dict.fromkeys(one.machine for one in platforms))
     _check_replaceable(output)
     try:
-        with ExitStack() as stack:
+        with sigterm_interrupts(), ExitStack() as stack:
             file = stack.enter_context(atomic_file(output, mode=0o644, sync=True))  # fails before the downloads
             saved = collect_images(images, machines, stack.enter_context(scratch_directory()))
             collecting = collect_wheels(platforms, source=source, plugins=plugins, pip_options=_pip_options(options))

@@ -1,5 +1,6 @@
 """Turn the arguments of `--image` into archives that `windlass images import` takes."""
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -9,7 +10,7 @@ import click
 from windlass import WindlassError
 from windlass_images.public import archive_path, save_image
 from windlass_oci import platforms
-from windlass_oci.content import MAX_UNPACKED_BYTES, ArchiveError, ImageArchive
+from windlass_oci.content import MAX_UNPACKED_BYTES, ArchiveError, ImageArchive, normal_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,12 +32,20 @@ def collect_images(sources: Sequence[str], machines: Sequence[str], directory: P
             continue
         for machine in machines:
             saved.append(_download(source, machine, directory / f"image-{len(saved)}.tar"))
-    for name in dict.fromkeys(name for one in saved for name in one.names):
-        covered = {machine for one in saved if name in one.names for machine in one.machines}
-        for machine in machines:
-            if machine not in covered:
-                click.echo(f"warning: the bundle lacks {name} for {platforms.native(machine)}", err=True)
+    _check_coverage(saved, machines)
     return saved
+
+
+def _check_coverage(saved: Sequence[SavedImages], machines: Sequence[str]) -> None:
+    """Warn of a name that lacks a platform. Raises WindlassError if it has one twice: the site would keep only one."""
+    counts = Counter((normal_name(name), machine) for one in saved for name in one.names for machine in one.machines)
+    for name in dict.fromkeys(name for name, _ in counts):
+        for machine in machines:
+            platform = platforms.native(machine)
+            if counts[name, machine] > 1:
+                raise WindlassError(f"more than one --image has {name} for {platform}; leave one out, or rename it")
+            if not counts[name, machine]:
+                click.echo(f"warning: the bundle lacks {name} for {platform}", err=True)
 
 
 def _download(name: str, machine: str, path: Path) -> SavedImages:
@@ -74,4 +83,4 @@ def _inspect(path: Path, machines: Sequence[str], scratch: Path) -> SavedImages:
         matching.append(machine)
     if not matching:
         raise WindlassError(f"--image {path}: {errors[0]}")
-    return SavedImages(path, list(dict.fromkeys(names)), matching)
+    return SavedImages(path, list(dict.fromkeys(map(normal_name, names))), matching)

@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import subprocess
 import sys
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -10,7 +9,7 @@ from pathlib import Path
 
 from windlass_machines.embedded.contents import KEPT_NAME, Bundle, Manifest, Plugin, scratch_directory
 from windlass_machines.embedded.installing import PREFIX
-from windlass_machines.embedded.programs import BundleError, offline_environment, progress, release_of, report
+from windlass_machines.embedded.programs import BundleError, offline_environment, progress, release_of, report, succeeds
 
 PARTS = ("release", "plugins", "images")
 """In the order in which they are loaded: a new plugin may need the new release."""
@@ -18,7 +17,7 @@ CONNECTION_OPTIONS = ("--data-dir", "--kubeconfig", "--context")
 OPTIONS_OF = {
     "release": (*CONNECTION_OPTIONS, "--settle-seconds", "--backup", "--no-backup", "--passphrase-file"),
     "plugins": (*CONNECTION_OPTIONS, "--settle-seconds"),
-    "images": ("--data-dir",),
+    "images": CONNECTION_OPTIONS,
 }
 
 
@@ -35,7 +34,8 @@ class Loader:
         """Upgrade the machines that lack the release."""
         manifest = self.bundle.manifest
         switches = ["--if-outdated"] if self._has_release() else []
-        self._run("release", "builtin:upgrade", str(self.scratch / manifest.windlass), *switches)
+        if not self._run("release", "builtin:upgrade", str(self.scratch / manifest.windlass), *switches):
+            raise BundleError("cannot load the bundle's release")
         prefix = self.windlass.resolve().parents[1]
         if (prefix / "pyvenv.cfg").exists() and self._has_release():
             try:
@@ -49,27 +49,31 @@ class Loader:
         if manifest.plugins:
             later = _target_options(manifest) if self._has_release() else []
             requirements = [_requirement(plugin, self.scratch) for plugin in manifest.plugins]
-            self._run("plugins", "plugins", "install", "--cluster", *later, *requirements)
+            if not self._run("plugins", "plugins", "install", "--cluster", *later, *requirements):
+                raise BundleError("cannot load the bundle's plugins")
 
     def load_images(self) -> None:
-        """Import the images, one at a time, so that the disk needs room for only one."""
+        """Store the images in the cluster, from which each node fetches them, also one that is off now."""
+        failed = []
         for image in self.bundle.manifest.images:
-            progress(f"Importing {image}")
+            progress(f"Storing {image}")
             path = self.bundle.extract(image.file, self.scratch)
-            self._run("images", "images", "import", str(path))
-            path.unlink()
+            if not self._run("images", "images", "push", "--imported", str(path)):
+                failed.append(image)
+            path.unlink()  # so that the disk needs space for only one
+        if failed:
+            raise BundleError(f"cannot store {'; '.join(map(str, failed))}")
 
     def _has_release(self) -> bool:
         return release_of(self.windlass) == self.bundle.manifest.release
 
-    def _run(self, part: str, *arguments: str) -> None:
+    def _run(self, part: str, *arguments: str) -> bool:
+        """Run `windlass` with those of the user's options that apply to a part. Return whether it has succeeded."""
         command = [str(self.windlass), *arguments]
         for flag, value in self.options.items():
             if flag in OPTIONS_OF[part]:
                 command.append(flag if value is None else f"{flag}={value}")
-        environment = offline_environment(self.scratch / "wheels")
-        if subprocess.run(command, env=environment, check=False).returncode:  # noqa: S603 - no shell
-            raise BundleError(f"cannot load the bundle's {part}")
+        return succeeds(command, offline_environment(self.scratch / "wheels"))
 
 
 def load(bundle: Bundle, parts: Collection[str], options: Mapping[str, str | None]) -> None:
@@ -78,11 +82,6 @@ def load(bundle: Bundle, parts: Collection[str], options: Mapping[str, str | Non
     pending = [part for part in PARTS if part in parts and _has(bundle.manifest, part)]
     if not pending:
         raise BundleError(f"{bundle.path} has no {' and no '.join(parts)}")
-    if "images" in pending and options.keys() & {"--kubeconfig", "--context"}:
-        raise BundleError(
-            "images are imported on a control plane, without --kubeconfig and --context; run this command there, or "
-            "pass `--only release --only plugins`"
-        )
     bundle.verify()
     with scratch_directory() as scratch:
         for name in bundle.manifest.sha256:
@@ -94,22 +93,17 @@ def load(bundle: Bundle, parts: Collection[str], options: Mapping[str, str | Non
             try:
                 steps[part]()
             except BundleError as error:
-                raise BundleError(f"{error}{_describe_rest(bundle, pending[index + 1 :])}") from None
-    report(f"The cluster has the bundle's {_listed(pending)}")
+                raise BundleError(f"{error}{_describe_rest(pending[index + 1 :])}") from None
+    report(f"Loaded the bundle's {_listed(pending)}")
 
 
 def _has(manifest: Manifest, part: str) -> bool:
     return bool({"release": manifest.release, "plugins": manifest.plugins, "images": manifest.images}[part])
 
 
-def _describe_rest(bundle: Bundle, skipped: Sequence[str]) -> str:
-    if not skipped:
-        return "; fix the error above, and run this command again"
-    only = " ".join(f"--only {part}" for part in skipped)
-    return (
-        f", so its {_listed(skipped)} were not loaded; fix the error above and run this command again, or run "
-        f"`python3 {bundle.path} load {only}`"
-    )
+def _describe_rest(skipped: Sequence[str]) -> str:
+    not_loaded = f", so its {_listed(skipped)} were not loaded" if skipped else ""
+    return f"{not_loaded}; fix the error above, and run this command again"
 
 
 def _listed(parts: Sequence[str]) -> str:

@@ -2,7 +2,8 @@
 
 import os
 import subprocess
-from collections.abc import Mapping, Sequence
+import threading
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -47,6 +48,29 @@ def output_of(title: str, command: Sequence[str | Path], environment: Mapping[st
         lines = (done.stdout + done.stderr).splitlines()[-MAX_ERROR_LINES:]
         raise BundleError("\n  ".join([f"{title} failed with status {done.returncode}:", *lines]))
     return done.stdout
+
+
+def succeeds(command: Sequence[str], environment: Mapping[str, str]) -> bool:
+    """Run a program and show its output. It writes to pipes, so it does not notice if the terminal is lost."""
+    with subprocess.Popen(  # noqa: S603 - no shell
+        command,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        errors="replace",
+    ) as process:
+        errors = threading.Thread(target=_relay, args=(process.stderr, STDERR), daemon=True)
+        errors.start()
+        _relay(process.stdout, STDOUT)
+        errors.join()
+    return process.returncode == 0
+
+
+def _relay(lines: Iterable[str] | None, descriptor: int) -> None:
+    for line in lines or ():
+        report(line.removesuffix("\n"), descriptor)
 
 
 def release_of(windlass: Path) -> str:

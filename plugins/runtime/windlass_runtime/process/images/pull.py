@@ -37,6 +37,7 @@ from windlass_runtime.process.images.store import ImageStore, LocalImage, NewIma
 PARALLEL_DOWNLOADS = 3
 """For each pull, as in Docker and containerd."""
 OFFLINE = "without a registry, use `windlass images import FILE.tar`"
+OFFLINE_BY_DIGEST = "without a registry, import the image and name it without its digest"
 log = get_logger(__name__)
 
 
@@ -99,7 +100,8 @@ class Puller:
                     log.warning("image_mirror_failed", image=image, mirror=endpoint.host, error=str(error))
                     failures.append(f"mirror {endpoint.host}: {error}")
                 else:
-                    failures.insert(0, f"{error}; {OFFLINE}" if isinstance(error, UnreachableError) else str(error))
+                    advice = OFFLINE_BY_DIGEST if "@" in image else OFFLINE
+                    failures.insert(0, f"{error}; {advice}" if isinstance(error, UnreachableError) else str(error))
             except OSError as error:
                 raise RuntimeDriverError(
                     f"cannot store the image: {describe_os_error(error)}", reason=REASON

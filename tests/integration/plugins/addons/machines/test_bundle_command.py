@@ -6,10 +6,12 @@ import pytest
 
 from tests.support.bundles import placeholder_wheel
 from tests.support.command_line import run_windlass
+from tests.support.registries import docker_registry, packed
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.small_wheels import write_wheel
 from windlass_cluster import wheelhouse
 from windlass_machines.embedded.contents import Bundle
+from windlass_oci.content import ImageArchive
 
 BOTH = ["--platform=linux/amd64", "--platform=arm64", "--python=3.12"]
 
@@ -111,8 +113,29 @@ def test_bad_options_are_named(bundle, option, error):
     assert error in result.stderr
 
 
+@pytest.mark.registry
+def test_an_image_is_pulled_by_its_name_and_must_have_the_platform(bundle, tmp_path, monkeypatch):
+    image = Saved([layer(entry("file", b"text"))], architecture="arm64")
+    with docker_registry(tmp_path / "registry", needs_password=False) as registry:
+        monkeypatch.setenv("SSL_CERT_FILE", str(registry.ca_file))
+        name = registry.push("web", "latest", image.image_config, [packed(tar) for tar in image.layers])
+        untagged = name.removesuffix(":latest")
+        assert "cannot get" in bundle("--platform=amd64", "--python=3.12", "--image", untagged).stderr
+        result = bundle("--platform=arm64", "--python=3.12", "--image", untagged)
+
+    assert result.exit_code == 0, result.output
+    path = Bundle.read(tmp_path / "site.bundle").extract("images/1.tar", tmp_path)
+    with ImageArchive.opened(path, limit=1 << 20, machine="aarch64") as archive:
+        assert [list(found.names) for found in archive.images()] == [[name]]
+
+
 def test_an_image_without_a_name_is_rejected(bundle, tmp_path):
     assert "an image has no name" in bundle("--image", image_archive(tmp_path / "web.tar", "")).stderr
+
+
+def test_two_images_of_one_name_and_platform_are_rejected(bundle, tmp_path):
+    first, second = image_archive(tmp_path / "1.tar"), image_archive(tmp_path / "2.tar", "docker.io/library/web:1")
+    assert "more than one --image has web:1" in bundle("--image", first, "--image", second).stderr
 
 
 def test_another_file_is_not_overwritten(bundle, tmp_path):

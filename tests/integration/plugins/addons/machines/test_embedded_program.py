@@ -20,7 +20,7 @@ PYTHON = (os.path.realpath(sys.executable), "-S")
 
 @pytest.fixture(scope="module")
 def bundles(tmp_path_factory):
-    """By version. That of 2.0 has plugins and an image."""
+    """By version. That of 2.0 has plugins and images."""
     folder = tmp_path_factory.mktemp("bundles")
     libraries = [pip_wheel(folder)]
     (folder / "web.tar").write_bytes(b"layers")
@@ -30,7 +30,7 @@ def bundles(tmp_path_factory):
             PluginWheels("pure", "1", ["more"], [write_wheel(folder, "pure", "1")], []),
             PluginWheels("compiled", "3", [], compiled, []),
         ],
-        "images": [SavedImages(folder / "web.tar", ["web:1"], ["x86_64"])],
+        "images": [SavedImages(folder / "web.tar", [name], ["x86_64"]) for name in ("web:1", "api:1")],
     }
     return {
         "1.0": write_bundle(folder / "1.bundle", placeholder_wheel(folder, "1.0"), "1.0", libraries),
@@ -149,7 +149,7 @@ def test_a_bundle_for_another_platform_names_the_options_for_this_one(machine, t
 def test_load_runs_the_three_commands_without_an_index(installed, bundles):
     done = installed.run(bundles["2.0"], "load", "--data-dir", "/data", "--no-backup")
 
-    assert done.stdout == "The cluster has the bundle's release, plugins and images\n"
+    assert done.stdout == "Loaded the bundle's release, plugins and images\n"
     calls = installed.calls()
     assert {call["index"] for call in calls} == {None}
     scratch = calls[0]["links"].removeprefix("file://").removesuffix("/wheels")
@@ -159,7 +159,8 @@ def test_load_runs_the_three_commands_without_an_index(installed, bundles):
             f"plugins install --cluster --platform={HERE.machine} --python={HERE.python} --glibc=2.17 "
             "/wheels/pure-1-py3-none-any.whl[more] compiled==3 --data-dir=/data"
         ),
-        "images import /images/1.tar --data-dir=/data",
+        "images push --imported /images/1.tar --data-dir=/data",
+        "images push --imported /images/2.tar --data-dir=/data",
     ]
     assert not os.path.exists(scratch)  # noqa: PTH110
 
@@ -185,24 +186,27 @@ def test_a_damaged_image_is_found_before_the_cluster_changes(installed, bundles,
     assert installed.calls() == []
 
 
-def test_images_never_go_to_another_cluster_than_the_chosen_one(installed, bundles):
-    assert "images are imported on a control plane" in installed.run(bundles["2.0"], "load", "--context=x").stderr
-    assert installed.calls() == []
+def test_an_image_that_fails_does_not_keep_the_others_from_loading(installed, bundles):
+    done = installed.run(bundles["2.0"], "load", "--only=images", FAILING_COMMAND="images")
+    assert done.returncode == 1
+    assert "cannot store web:1 (linux/amd64); api:1 (linux/amd64)" in done.stderr
+    assert len(installed.calls()) == 2
+
+
+def test_load_finishes_without_a_reader(installed, bundles):
+    reading, writing = os.pipe()
+    os.close(reading)
+    environment = {**os.environ, "PATH": str(installed.bin)}
+    subprocess.run([*PYTHON, bundles["2.0"], "load"], env=environment, stdout=writing, stderr=writing, check=True)
+    os.close(writing)
+    assert len(installed.calls()) == 4
 
 
 def test_upgrade_hands_a_bundle_and_its_options_to_load(bundles, tmp_path):
-    command = [
-        sys.executable,
-        "-m",
-        "windlass.cli",
-        "upgrade",
-        bundles["2.0"],
-        "--context=x",
-        "--if-outdated",
-        "--no-backup",
-    ]
+    command = [sys.executable, "-m", "windlass.cli", "upgrade", bundles["2.0"], "--if-outdated", "--no-backup"]
     done = subprocess.run([*command, f"--data-dir={tmp_path}"], capture_output=True, text=True, check=False)
-    assert "images are imported on a control plane" in done.stderr
+    assert f"no readable kubeconfig at {tmp_path}/admin.kubeconfig" in done.stderr
+    assert "cannot load the bundle's release, so its plugins and images were not loaded" in done.stderr
 
 
 def test_upgrade_names_an_incomplete_bundle(bundles, tmp_path):

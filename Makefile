@@ -90,7 +90,7 @@ test-upgrades: setup-long setup-reference
 test-earlier-releases: setup-long
 	$(BIN)/python -m tests.reference.releases --jobs $(JOBS) $(ARGS)
 
-test-apps: setup-long build/apps/root.tar build/apps/kubespawner/installed build/apps/torch
+test-apps: setup-long build/apps/root.tar build/apps/kubespawner/installed build/apps/torch python-addons
 	@.ci/setup apps
 	$(BIN)/pytest --tb=short --verbosity=1 tests/apps $(ARGS)
 
@@ -106,6 +106,8 @@ build/apps/kubespawner/installed: tests/apps/kubespawner-requirements.txt | setu
 build/apps/torch: | setup-long
 	$(BIN)/pip download --quiet --quiet --disable-pip-version-check --only-binary=:all: --dest $@.new torch==2.13.0 numpy
 	@mv $@.new $@
+
+include tests/apps/addons/python.mk
 
 test-simulation: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_sequences.py $(ARGS)

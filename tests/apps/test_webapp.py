@@ -1,17 +1,17 @@
 """examples/webapp, deployed from its manifests, under traffic. The tests run in order on one cluster."""
 
 import json
-import os
 import shutil
 
 import pytest
 import yaml
 
+from tests.apps.guide import ROOT
 from tests.support.traffic import HOST, Traffic
 from tests.support.website import PROCESSES, Website, other_application, wait_reloaded
 
 pytestmark = [pytest.mark.docker, pytest.mark.kubectl, pytest.mark.nginx, pytest.mark.nginx_lua, pytest.mark.pebble]
-TRAEFIK = os.environ.get("TRAEFIK") or shutil.which("traefik")
+TRAEFIK = ROOT / "build/apps/traefik/bin/traefik"
 DRAIN_SECONDS = 65
 """A reloaded nginx usually keeps its old connections for 60 seconds, so a cut can come this late."""
 
@@ -150,7 +150,6 @@ def gateway_definition(kind, plural):
     }
 
 
-@pytest.mark.skipif(not TRAEFIK, reason="no traefik on the PATH: install it, or set TRAEFIK")
 @pytest.mark.usefixtures("site")
 def test_the_gateway_api_with_traefik(guide):
     plurals = {"GatewayClass": "gatewayclasses", "BackendTLSPolicy": "backendtlspolicies"}

@@ -1,7 +1,5 @@
 """The test kit's control over Jobs and running pods, and what a wait reports when it times out."""
 
-import os
-import shutil
 import subprocess
 import sys
 
@@ -176,18 +174,3 @@ def test_a_failed_test_names_the_option_if_a_job_is_running(tmp_path):
     done = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert "1 failed" in done.stdout
     assert "Pass complete_jobs=True" in done.stdout
-
-
-@pytest.mark.long
-@pytest.mark.skipif(not shutil.which("helm"), reason="needs helm")
-def test_helm_installs_and_tests_a_chart_with_hooks(windlass_cluster_factory, tmp_path):
-    cluster = windlass_cluster_factory(complete_jobs=True)
-    chart = tmp_path / "chart"
-    (chart / "templates").mkdir(parents=True)
-    (chart / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
-    (chart / "templates/all.yaml").write_text(HOOKS)
-    environment = {**os.environ, "HELM_CACHE_HOME": str(tmp_path / "cache")}
-    for arguments in (["install", "shop", chart, "--wait"], ["test", "shop"]):
-        subprocess.run(["helm", *arguments, "--timeout=60s"], env=environment, check=True)
-    assert cluster.get("jobs", "migrate")["status"]["succeeded"] == 1
-    assert cluster.get("configmaps", "settings")

@@ -1,0 +1,3 @@
+greeting: hello
+isBroken: false # the new pods never become ready
+hasExtra: true

@@ -67,7 +67,8 @@ def _bind_to_node(pod: Obj, file_name: str, digest: str, node_name: str) -> Obj:
     metadata["name"] = f"{metadata.get('name', '')}-{node_name}"
     metadata["namespace"] = metadata.get("namespace") or "default"
     metadata["uid"] = "-".join((uid[:8], uid[8:12], uid[12:16], uid[16:20], uid[20:]))
-    metadata["annotations"] = {**(metadata.get("annotations") or {}), SOURCE: "file", HASH: uid}
+    # The mirror has another uid, so log collectors find the pod's directory in /var/log/pods by the hash.
+    metadata["annotations"] = {**(metadata.get("annotations") or {}), SOURCE: "file", HASH: metadata["uid"]}
     spec = {**pod["spec"], "nodeName": node_name}
     # As in the kubelet, so that a static pod's mirror is not evicted when the node has problems.
     spec["tolerations"] = [*(spec.get("tolerations") or ()), {"operator": "Exists", "effect": "NoExecute"}]

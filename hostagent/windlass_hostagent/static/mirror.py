@@ -33,6 +33,15 @@ def mirror_of(pod: Obj, node: Obj) -> Obj:
     }
 
 
+def _is_mirror_of(mirror: Obj, pod: Obj) -> bool:
+    """Return whether a mirror has the pod's hash.
+
+    Releases up to 0.5.0 wrote the hash without dashes. A new mirror would briefly take the pod out of its Services.
+    """
+    wanted = pod["metadata"]["annotations"][HASH]
+    return mirror["metadata"]["annotations"][MIRROR] in (wanted, wanted.replace("-", ""))
+
+
 class MirrorKeeper:
     """Keeps one mirror per static pod, with its status. `note` never blocks; `run` does the writing."""
 
@@ -90,9 +99,7 @@ class MirrorKeeper:
         if found is not None and not is_mirror(found):
             log.warning("mirror_name_taken", namespace=namespace, pod=name)
             return
-        stale = pod is None or (
-            found is not None and found["metadata"]["annotations"][MIRROR] != pod["metadata"]["annotations"][HASH]
-        )
+        stale = pod is None or (found is not None and not _is_mirror_of(found, pod))
         if found is not None and (stale or found["metadata"].get("deletionTimestamp")):
             await self._delete(found)
             found = None

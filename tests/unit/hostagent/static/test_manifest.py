@@ -35,7 +35,7 @@ def test_the_uid_depends_on_content_file_and_node():
     assert read()["metadata"]["uid"] == read()["metadata"]["uid"]
     others = [read(name="other.json"), read(node="n2"), read(restartPolicy="Never")]
     assert len({p["metadata"]["uid"] for p in [read(), *others]}) == 4
-    assert read()["metadata"]["annotations"][HASH] == read()["metadata"]["uid"].replace("-", "")
+    assert read()["metadata"]["annotations"][HASH] == read()["metadata"]["uid"]
 
 
 def test_yaml_reads_the_same():

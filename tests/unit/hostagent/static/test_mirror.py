@@ -113,6 +113,15 @@ async def test_a_changed_file_gets_a_new_mirror(api, keeper):
     assert api.pods["web-n1"]["metadata"]["annotations"][MIRROR] != before
 
 
+async def test_the_mirror_of_an_earlier_release_is_kept(api, keeper):
+    keeper.note(static())
+    await settle(keeper)
+    annotations = api.pods["web-n1"]["metadata"]["annotations"]
+    annotations[MIRROR] = annotations[MIRROR].replace("-", "")
+    await settle(keeper)
+    assert api.made == 1
+
+
 async def test_the_end_of_the_file_is_the_end_of_the_mirror(api, keeper):
     keeper.note(static())
     await settle(keeper)

@@ -36,6 +36,7 @@ nav:
       - manifests/networks.md
       - manifests/ingress.md
       - manifests/scheduling.md
+      - manifests/addons.md
       - manifests/limits.md
   - Compose:
       - compose/index.md

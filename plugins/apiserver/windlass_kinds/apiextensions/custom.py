@@ -358,7 +358,7 @@ def _cell(path: str, wanted: str) -> Callable[[Obj, datetime], Any]:
         except (ValueError, TypeError):
             return None
         if wanted == "string":
-            return " ".join(_text(value) for value in found)
+            return _text(found[0])  # as in Kubernetes, also if the path has more matches
         return found[0] if _TYPES[wanted](found[0]) else None
 
     return cell

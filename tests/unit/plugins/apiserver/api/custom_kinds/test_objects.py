@@ -132,6 +132,16 @@ async def test_columns_and_selectors(api, certificates):
     assert (await api.call("GET", f"{certificates.collection}?fieldSelector=spec.duration=1h")).status == 400
 
 
+async def test_a_column_shows_the_first_of_several_matches(api, custom):
+    definition = custom.definition()
+    column = {"name": "Host", "type": "string", "jsonPath": ".spec.dnsNames[*]"}
+    definition["spec"]["versions"][0]["additionalPrinterColumns"] = [column]
+    await custom.declare(definition)
+    await api.ok("POST", custom.collection, custom.certificate(dnsNames=["a.example.org", "b.example.org"]))
+    table = await api.get(custom.collection, headers={"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"})
+    assert table["rows"][0]["cells"] == ["web", "a.example.org"]
+
+
 async def test_apply_follows_the_list_types(api, certificates):
     path, apply = f"{certificates.collection}/web", {"content-type": "application/apply-patch+yaml"}
     ours = certificates.certificate(dnsNames=["a.org"])

@@ -32,7 +32,8 @@ from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import KILLED, LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.steps.own_runtime import as_router
 from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
-from windlass_hostagent.pods.volumes.manager import SUBPATHS, VOLUMES
+from windlass_hostagent.pods.volumes import kubelet_paths
+from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers, RuntimeNode
 from windlass_hostlib.leftovers import UNREMOVED
@@ -187,6 +188,17 @@ async def _unmount_all(path: Path) -> None:
         beat()
 
 
+async def _release_kubelet_directory(pod_dir: Path) -> None:
+    try:
+        async with asyncio.timeout(UNMOUNT_SECONDS):
+            await in_own_thread(kubelet_paths.release, pod_dir)
+    except TimeoutError:
+        message = (
+            f"unmounting the volumes of pod {pod_dir.name} took over {UNMOUNT_SECONDS:g} s; check their file servers"
+        )
+        raise WindlassError(message) from None
+
+
 def _brokered_targets(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> dict[Path, NodeVolumeDriver]:
     brokers = {name: driver for name, driver in drivers.items() if isinstance(driver, VolumeBroker)}
     return {target: brokers[name] for name in brokers for target in data_dir.glob(f"pods/*/{VOLUMES}/{name}/*")}
@@ -216,6 +228,9 @@ async def clean_up(
             await runtime.close()
     with _collecting_errors(problems, "logs"):
         PodLogFiles(None, data_dir).teardown()
+    for pod_dir in await asyncio.to_thread(kubelet_paths.recorded_pods, data_dir):
+        with _collecting_errors(problems, "mounts"):
+            await _release_kubelet_directory(pod_dir)
     for folder in ("pods", STAGING):
         with _collecting_errors(problems, "mounts"):
             await _unmount_all(data_dir / folder)

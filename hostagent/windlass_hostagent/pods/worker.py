@@ -474,7 +474,9 @@ class PodWorker:
 
     async def _ensure_volumes(self) -> bool:
         """Try to mount the missing volumes. Return False if the pod must terminate instead."""
-        if self.pod["spec"].get("volumes") and not await self._unless_hung(self._mount()):
+        if not self.pod["spec"].get("volumes"):
+            await volumes.announce(self._context, self.pod)
+        elif not await self._unless_hung(self._mount()):
             return False
         fail_point("agent.after_mount_volumes")
         return True

@@ -27,6 +27,12 @@ async def mount(context: AgentContext, pod: Obj, ips: Sequence[str], wake: Calla
     return await context.volumes.mount(pod, ips, wake)
 
 
+async def announce(context: AgentContext, pod: Obj) -> None:
+    """Give a pod without volumes its directory in the kubelet's layout. A backup agent expects one for every pod."""
+    if context.volumes is not None:
+        await context.volumes.layout.add(pod)
+
+
 async def container_mounts(context: AgentContext, pod: Obj, container: Obj, env: Mapping[str, str]) -> Sequence[Mount]:
     """Return what a container mounts. Raises RuntimeDriverError whose reason is shown as waiting."""
     if context.volumes is not None and (container.get("volumeMounts") or container.get("volumeDevices")):

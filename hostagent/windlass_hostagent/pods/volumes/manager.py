@@ -28,8 +28,9 @@ from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, chec
 from windlass_hostagent.pods.volumes.exclusive import ExclusiveVolumes
 from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError
 from windlass_hostagent.pods.volumes.health import VolumeHealth, has_started
+from windlass_hostagent.pods.volumes.kubelet_layout import KubeletLayout
 from windlass_hostagent.pods.volumes.objects import WatchedObjects
-from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
+from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES, PodVolume, PodVolumes
 from windlass_hostagent.pods.volumes.selinux import relabel_mode
 from windlass_hostagent.pods.volumes.spare_switch import SpareSwitch
 from windlass_hostagent.pods.volumes.spares import SPARES, Spare, spares_of
@@ -50,8 +51,6 @@ from windlass_kinds.core.v1.volumes.annotations import PROVISIONED_BY
 from windlass_kinds.rules.claimed_volumes import claim_of, source_of
 from windlass_kinds.rules.remote_volumes import is_remote
 
-VOLUMES = "volumes"
-SUBPATHS = "volume-subpaths"
 CSI = "csi"
 IDLE_SECONDS = 3600.0
 CONCURRENT_REFRESHES = 8
@@ -97,6 +96,7 @@ class VolumeManager:
         self._by_source = {source: name for name, driver in drivers.items() for source in driver.sources}
         broker = self._drivers.get(self._by_source.get(CSI, ""))
         self.broker = broker if isinstance(broker, VolumeBroker) else None
+        self.layout = KubeletLayout(node.data_dir, self.broker, self._volumes_of, node.record_event)
         self._clock = clock
         self._objects = WatchedObjects(client, clock, self._object_changed)
         self._read = ObjectFetcher(client)
@@ -132,6 +132,7 @@ class VolumeManager:
         entry = self._entry(pod)
         entry.ips = ips
         entry.wake = wake
+        await self.layout.add(pod)
         if entry.take(pod):
             self._due.set()
         if entry.ready:
@@ -343,6 +344,9 @@ class VolumeManager:
     def _pod_dir(self, uid: str) -> Path:
         return self._node.data_dir / "pods" / uid
 
+    def _volumes_of(self, uid: str) -> list[PodVolume]:
+        return list(self._pods[uid].volumes.values()) if uid in self._pods else []
+
     def _calling(self, volume: PodVolume) -> AbstractContextManager[None]:
         return self.uses.calls.as_before(volume.use.persistent_volume) if volume.use else nullcontext()
 
@@ -426,6 +430,7 @@ class VolumeManager:
         stale = volume.stale
         volume.succeeded(published, self._clock.monotonic())
         volume.stale = stale
+        await self.layout.show(entry.pod["metadata"]["uid"], volume)
         if volume.use is not None:
             self._health.follow(volume.use)
             for notify in self.on_claim_published:
@@ -447,6 +452,7 @@ class VolumeManager:
         await _check_not_lost(pod, volume.spec)
         if self.broker is not None and volume.source == "hostPath":
             await self.broker.prepare_pod(pod)
+        self.layout.place_volume(pod["metadata"]["uid"], volume)
         volume.target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
         request = PublishRequest(
             pod=pod,
@@ -566,6 +572,7 @@ class VolumeManager:
     async def _bind(self, entry: PodVolumes, volume: str, subpath: str, where: Path) -> None:
         async with entry.subpaths:
             try:
+                self.layout.place_subpaths(entry.pod["metadata"]["uid"])
                 async with asyncio.timeout(MOUNT_SECONDS):
                     await in_own_thread(bind_subpath, volume, subpath, where)
             except (VolumeDriverError, OSError) as error:
@@ -577,11 +584,14 @@ class VolumeManager:
     async def _remove(self, uid: str) -> None:
         """Remove all volumes of a pod, using only the records on disk."""
         folder = self._pod_dir(uid)
+        await self.layout.forget(uid)
         if not any((folder / part).exists() for part in (VOLUMES, SUBPATHS, CLAIMS)):
+            await self.layout.remove(uid)
             return
         problems: list[str] = []
         try:
             await self.exclusive.before_unmount(uid)
+            await self.layout.hide(uid)
             await in_own_thread(trees.remove, str(folder / SUBPATHS))
         except (ApiError, OSError) as error:
             raise VolumeDriverError(str(error), reason="FailedUnMount") from error
@@ -597,6 +607,7 @@ class VolumeManager:
         if problems:
             raise VolumeDriverError("; ".join(problems), reason="FailedUnMount")
         await self.uses.end(uid)
+        await self.layout.remove(uid)
         try:
             await asyncio.to_thread(trees.remove, str(folder / VOLUMES))
             await asyncio.to_thread(trees.remove, str(folder / CLAIMS))

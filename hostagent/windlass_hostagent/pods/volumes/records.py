@@ -12,6 +12,9 @@ from windlass_hostagent.driver_calls import without_secret
 from windlass_hostagent.pod_fields import desired_resources
 from windlass_hostagent.pods.volumes.uses import Use
 
+VOLUMES = "volumes"
+SUBPATHS = "volume-subpaths"
+"""With `VOLUMES`, the folders for mounts in a pod's directory."""
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 122.0
 """With `FIRST_RETRY_SECONDS`, the kubelet's back-off for volume operations: from 500 ms to 2 min 2 s."""

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from weakref import WeakValueDictionary
 
@@ -10,6 +10,7 @@ from windlass import Obj, VolumeDriverError
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.volume import BrokerAccess, Published, PublishRequest, VolumeAccess, VolumeUsage
 from windlass_hostlib.kubelet import KubeletDirectory, is_driver_pod
+from windlass_hostlib.kubelet.directory import PODS
 from windlass_storage.binding import UnstagedDriver, driver_errors
 from windlass_storage.csi.checks import CSI
 from windlass_storage.csi.endpoint import Endpoint
@@ -20,6 +21,7 @@ from windlass_storage.csi.registry import DriverRegistry
 from windlass_storage.csi.statistics import VolumeStatistics
 from windlass_storage.csi.volume import CsiVolume, source_of
 
+READERS = replace(CSI, title="Add-ons that read pods' volumes")
 REPUBLISH_SECONDS = 60.0
 """The kubelet republishes at each sync of a pod, which is about once a minute."""
 
@@ -66,6 +68,17 @@ class CsiDriver(UnstagedDriver):
                 await asyncio.to_thread(self._directory.claim, shared=True)
             if self._serving is not None:
                 self._serving.registry.scan()
+
+    def pods_directory(self) -> Path:
+        """Return where add-ons look for pods' volumes."""
+        return self._directory.root / PODS
+
+    async def claim_pods_directory(self) -> None:
+        """Create and share that directory. Raises VolumeDriverError."""
+        own = self._directory
+        for_readers = KubeletDirectory(own.root, own.state_dir, own.node_name, READERS)
+        with driver_errors():
+            await asyncio.to_thread(for_readers.claim, (PODS,), shared=True)
 
     async def check_driver(self, name: str) -> None:
         """Raise VolumeDriverError unless a driver is registered."""

@@ -1,0 +1,130 @@
+"""One pod's directory in `/var/lib/kubelet/pods`. Everything here blocks, is safe to repeat, and raises OSError.
+
+    DATA/pods/UID/kubelet           -> KUBELET/pods/UID
+    DATA/pods/UID/volumes/DRIVER    -> KUBELET/pods/UID/volumes/windlass.dev~DRIVER
+    DATA/pods/UID/volume-subpaths   -> KUBELET/pods/UID/volume-subpaths
+
+The first link records the directory, and removal touches nothing else. The other two move mounts there. They replace a
+target's parent, so a driver gets the same path in both layouts.
+
+`volumes/windlass.dev~views` has the volumes that would be missing under the kubelet's name for them. No directory has
+the name of a kubelet's volume plugin, because a kubelet that is installed later would delete the files in it.
+"""
+
+import errno
+import os
+from contextlib import suppress
+from pathlib import Path
+
+from windlass.plugin.hostfs import mounts, trees
+from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
+from windlass_hostagent.pods.volumes.subpaths import bind_subpath
+
+RECORD = "kubelet"
+PREFIX = "windlass.dev~"
+VIEWS = f"{VOLUMES}/{PREFIX}views"
+
+
+def recorded(pod_dir: Path) -> Path | None:
+    """Return the kubelet's directory for the pod that has `pod_dir` in the data directory, or None."""
+    try:
+        return (pod_dir / RECORD).readlink()
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+
+
+def recorded_pods(data_dir: Path) -> list[Path]:
+    """Return the directories in the data directory of the pods that have a record."""
+    return [pod_dir for pod_dir in data_dir.glob("pods/*") if recorded(pod_dir)]
+
+
+def create(pod_dir: Path, kubelet_pods: Path) -> None:
+    """Record and create a pod's directory. One that is recorded stays where it is."""
+    directory = recorded(pod_dir)
+    if directory is None:
+        directory = kubelet_pods / pod_dir.name
+        pod_dir.mkdir(parents=True, exist_ok=True, mode=0o750)
+        (pod_dir / RECORD).symlink_to(directory)
+    directory.mkdir(parents=True, exist_ok=True, mode=0o700)
+    directory.chmod(0o700)  # it protects Secrets as the data directory does, and a CSI volume may have created it
+
+
+def move(pod_dir: Path, folder: Path) -> None:
+    """Put a driver's folder, or that of the subPaths, into the kubelet's directory. One that exists is not moved."""
+    directory = recorded(pod_dir)
+    if directory is None:
+        return
+    destination = directory / SUBPATHS if folder == pod_dir / SUBPATHS else directory / VOLUMES / (PREFIX + folder.name)
+    if not os.path.lexists(folder):
+        folder.parent.mkdir(exist_ok=True, mode=0o750)
+        folder.symlink_to(destination)
+    if folder.is_symlink():  # a container that runs the node keeps only the data directory
+        directory.mkdir(parents=True, exist_ok=True, mode=0o700)
+        destination.mkdir(parents=True, exist_ok=True)
+
+
+def show(pod_dir: Path, target: Path, name: str) -> None:
+    """Make a published volume the only match of `volumes/*/NAME`."""
+    directory = recorded(pod_dir)
+    if directory is None:
+        return
+    view = directory / VIEWS / name
+    if not target.parent.is_symlink():
+        bind_subpath(str(target), ".", view)
+    elif name != target.name and not os.path.lexists(view):
+        view.parent.mkdir(parents=True, exist_ok=True)
+        # Relative, because each reader mounts the directory at a path of its own.
+        view.symlink_to(os.path.relpath(target.parent.readlink() / target.name, view.parent))
+
+
+def hide(pod_dir: Path) -> None:
+    """Remove the mounts that the agent has added to those of the drivers. They would keep the volumes busy."""
+    directory = recorded(pod_dir)
+    if directory is not None:
+        trees.remove(str(directory / SUBPATHS))
+        _remove_mount_points(directory / VIEWS)
+
+
+def release(pod_dir: Path) -> None:
+    """Unmount the pod's volumes there, and remove its directory. The record stays, and so do CSI volumes."""
+    directory = recorded(pod_dir)
+    if directory is None:
+        return
+    hide(pod_dir)
+    for link in _links(pod_dir):
+        _remove_mount_points(link.readlink())
+        link.unlink()
+    for folder in (directory / VOLUMES, directory):
+        with suppress(OSError):  # the CSI plugin removes it with its last volume
+            folder.rmdir()
+
+
+def remove(pod_dir: Path) -> None:
+    """Release the pod's directory, and remove its record."""
+    release(pod_dir)
+    (pod_dir / RECORD).unlink(missing_ok=True)
+
+
+def _links(pod_dir: Path) -> list[Path]:
+    folders = [*(pod_dir / VOLUMES).glob("*"), pod_dir / SUBPATHS]
+    return [folder for folder in folders if folder.is_symlink()]
+
+
+def _remove_mount_points(folder: Path) -> None:
+    mounts.unmount_all(str(folder))
+    with suppress(FileNotFoundError):
+        _remove_unless_mounted(folder)
+
+
+def _remove_unless_mounted(path: Path) -> None:
+    """Remove a tree, but never enter a mount: a call that has timed out may still add one. `rmdir` fails at it."""
+    try:
+        path.rmdir()
+    except NotADirectoryError:
+        path.unlink()
+    except OSError as error:
+        if error.errno != errno.ENOTEMPTY:
+            raise
+        for entry in list(path.iterdir()):
+            _remove_unless_mounted(entry)
+        path.rmdir()

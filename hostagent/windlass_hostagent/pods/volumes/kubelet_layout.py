@@ -18,6 +18,7 @@ from typing import Protocol, runtime_checkable
 from windlass import Obj, VolumeDriverError
 from windlass.aio import every
 from windlass.plugin.hostfs.threads import in_own_thread
+from windlass.plugin.interfaces.volume import VolumeBroker
 from windlass_hostagent.pods.volumes import kubelet_paths
 from windlass_hostagent.pods.volumes.records import SUBPATHS, PodVolume
 from windlass_hostlib.kubelet import is_driver_pod
@@ -98,7 +99,7 @@ class KubeletLayout:
     def __init__(
         self,
         data_dir: Path,
-        broker: object,
+        broker: VolumeBroker | None,
         volumes_of: Callable[[str], Sequence[PodVolume]],
         record_event: Callable[[Obj, str, str, str], None],
     ) -> None:
@@ -134,7 +135,7 @@ class KubeletLayout:
 
     def place_volume(self, uid: str, volume: PodVolume) -> None:
         """Choose where a volume is mounted, before its target's parent is created. Raises OSError."""
-        if self._owner is None or volume.driver is self._owner:
+        if self._owner is None or isinstance(volume.driver, VolumeBroker):
             return
         if all(is_mount(other) for other in self._volumes_of(uid) if other.driver is volume.driver):
             kubelet_paths.move(self._own_pods / uid, volume.target.parent)

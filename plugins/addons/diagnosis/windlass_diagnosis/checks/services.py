@@ -39,7 +39,7 @@ async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
         return
     if _lacks_address(service):
         yield await _explain_missing_address(service, cluster)
-    if HOST_ADDRESS in annotations_of(service):
+    if _has_ports_on_nodes(service):
         for problem in await _ports_in_use(service, cluster):
             yield problem
     if service["spec"].get("type") == "ExternalName":
@@ -138,11 +138,15 @@ async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem
     return [Problem("SelectsNothing", cause, fix, evidence or ["no workload in the namespace has similar labels"])]
 
 
+def _has_ports_on_nodes(service: ObjView) -> bool:
+    return HOST_ADDRESS in annotations_of(service) or service["spec"].get("type") in ("LoadBalancer", "NodePort")
+
+
 async def _ports_in_use(service: Obj, cluster: ClusterReader) -> list[Problem]:
     events = await cluster.warnings(service, "PortInUse", "AddressInUse", "NotServed")
     evidence = [event_line(event) for event in events if cluster.seconds_since(time_of(event)) < CONFLICT_SECONDS]
     cause = "A node has recently failed to serve one of its host ports."
-    fix = "Free that port, or choose another one."
+    fix = "Free that port, or choose another one. If the built-in ingress has it, `windlass up --no-ingress` frees it."
     return [Problem("HostPortNotServed", cause, fix, evidence[:3], severity="warning")] if evidence else []
 
 

@@ -281,3 +281,24 @@ async def test_a_kubelet_that_is_installed_beside_the_add_on_gets_no_more_direct
     before = install_kubelet(node)
     await node.start(CLAIM, SECRET)
     assert sorted(node.root.rglob("*")) == before
+
+
+async def test_without_the_csi_plugin_nothing_is_created_there(node):
+    await node.start_reader()
+    await node.start(CLAIM, SECRET)
+    await node.down()
+    del node.drivers["csi"]
+    node.manager = node.make()
+    pod = await node.start(CLAIM, SECRET, mounts=[*uses("vol", subPath="note"), *uses("vol1")])
+    await node.manager.container_mounts(pod, pod["spec"]["containers"][0], {})
+    assert not node.root.exists()
+
+
+async def test_removal_never_enters_a_mount_that_has_appeared_meanwhile(node, monkeypatch):
+    await node.start(CLAIM)
+    await node.start_reader()
+    with monkeypatch.context() as patch:
+        patch.setattr(mounts, "unmount_all", lambda _path: None)
+        with pytest.raises(VolumeDriverError, match="busy"):
+            await node.manager.unmount("uid-1")
+    assert (node.disk / "note").read_text() == "precious"

@@ -90,6 +90,7 @@ def _classify(container: Container, absent_secrets: list[str]) -> Problem:
         fix = f"Correct the name and the tag, or push the image.{_policy_advice(container)}"
         return certain("ImageNotFound", f'The registry has no image "{image}".', fix)
     fix = f"Check the registry's name and that the node can reach it, or {IMPORT}.{_policy_advice(container)}"
+    fix += _digest_advice(image)
     return Problem("ImagePullFailed", f'Image "{image}" cannot be pulled.', fix, _evidence(container, absent_secrets))
 
 
@@ -110,6 +111,10 @@ def _credentials_advice(container: Container, absent_secrets: list[str]) -> str:
     if names:
         return f"Check the name, and that the Secret {listed(names)} has a valid login for this registry."
     return "Check the name. For a private image, put a login in a Secret and name it in `imagePullSecrets`."
+
+
+def _digest_advice(image: str) -> str:
+    return " An imported image has no digest, so remove that from the pod's `image`." if "@" in image else ""
 
 
 def _policy_advice(container: Container) -> str:

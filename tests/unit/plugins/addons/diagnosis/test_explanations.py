@@ -98,3 +98,9 @@ def test_a_node_has_a_problem_for_each_bad_condition(conditions, expected):
 def test_a_denied_pushed_image_needs_a_push_and_no_secret():
     problem = images.explain(pulling('access denied: "4a1f" is an image of windlass.internal'), [])
     assert "windlass images push" in problem.fix
+
+
+def test_the_fix_for_a_pinned_image_says_that_imports_have_no_digest():
+    pinned = pulling("dial tcp: no such host", image=f"example.org/app@sha256:{'0' * 64}")
+    assert "An imported image has no digest" in images.explain(pinned, []).fix
+    assert "digest" not in images.explain(pulling("dial tcp: no such host"), []).fix

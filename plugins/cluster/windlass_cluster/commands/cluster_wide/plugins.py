@@ -91,7 +91,8 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
         before = _wait_for_same(connection, description)
         machines = _check_machines(connection)
         targets = [machine for machine in machines if machine.report.accepts and machine.report.environment]
-        targets += _later_machines(targets, options)
+        groups = [targets, _later_machines(targets, options)]
+        targets = [machine for group in groups for machine in group]
         download_installed = partial(download, resolver.directory, partial(_read_stored, connection))
         planner = Planner(resolver, before.installed, download_installed)
         plan = planner.plan(requests, targets, choices)
@@ -100,7 +101,7 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
             plugin for plugin in plugins if _without_source(plugin) not in map(_without_source, before.installed)
         ]
         for plugin in changed:
-            _show_plugin(plugin, targets)
+            _show_plugin(plugin, groups)
         for request in requests:
             for warning in effects.find_unloaded(plan.plugins[request.name], targets):
                 output.warn(warning)
@@ -217,18 +218,21 @@ def _without_source(plugin: Plugin) -> Plugin:
     return replace(plugin, requirement="")
 
 
-def _show_plugin(plugin: Plugin, machines: Sequence[Machine]) -> None:
+def _show_plugin(plugin: Plugin, groups: Sequence[Sequence[Machine]]) -> None:
+    """Print a plugin's files. Each group is shortened alone, so that no later platform is counted as a machine."""
     for build in plugin.builds:
         users = [
-            machine.name for machine in machines if is_for(plugin, machine) and build_for(plugin, machine) is build
+            [machine.name for machine in group if is_for(plugin, machine) and build_for(plugin, machine) is build]
+            for group in groups
         ]
-        if users:
-            output.report(f"{plugin.name} {plugin.version} for {shortened(users)}:")
+        if any(users):
+            names = ", ".join(shortened(names) for names in users if names)
+            output.report(f"{plugin.name} {plugin.version} for {names}:")
             for file in files_of(build):
                 origin = f", from {file.url}" if file.url else ""
                 output.report(f"  {file.name} ({file.size // 1024 + 1} KiB, sha256 {file.sha256[:12]}{origin})")
     selector = parse_label_selector(plugin.node_selector)
-    nodes = [labels for machine in machines for labels in machine.labels.values()]
+    nodes = [labels for group in groups for machine in group for labels in machine.labels.values()]
     if plugin.node_selector and not any(map(selector.matches, nodes)):
         output.warn(f"no node matches {plugin.node_selector}, so no host agent will load {plugin.name}")
 

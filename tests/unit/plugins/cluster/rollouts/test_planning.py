@@ -10,6 +10,7 @@ from packaging.requirements import Requirement
 from tests.support.small_wheels import linux, write_wheel
 from windlass.errors import PluginError
 from windlass.version import __version__
+from windlass_cluster.commands.cluster_wide.plugins import _show_plugin
 from windlass_cluster.resolving.platforms import Platform
 from windlass_cluster.resolving.problem import Request
 from windlass_cluster.resolving.resolution import follow_dependencies
@@ -183,3 +184,14 @@ def test_an_installed_plugin_gains_a_build_for_machines_that_join_later(index):
     joining = machine("joining", python="3.13", cpu="aarch64")
     assert build_for(index.installed["demo"], joining)["files"] == [arm.as_file()]
     assert X86 in build_for(index.installed["demo"], control)["files"][0]["filename"]
+
+
+def test_a_later_platform_is_not_counted_as_a_machine(index, capsys):
+    machines = [machine(name) for name in ("control", "two", "three")]
+    later = later_machines([Platform("aarch64", "3.13")], machines[0])
+    index.publish("demo", "1")
+    index.plan("demo", machines=[*machines, *later])
+
+    _show_plugin(index.installed["demo"], [machines, later])
+
+    assert f"demo 1 for control, two, three, {later[0].name}:" in capsys.readouterr().out

@@ -10,12 +10,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
+from tempfile import mkdtemp
 from urllib.parse import unquote
 
 from windlass.cli import installing
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
-from windlass.plugin.hostfs.files import staging_directory
 from windlass_cluster.resolving.environments import Environment, python_version
 
 LAUNCHER = """
@@ -67,7 +67,8 @@ class Pip:
         self._options = list(options)
         self._log = directory / "pip.log"
         self._location: list[str] = []
-        self._variables = {**REPRODUCIBLE, **os.environ, "TMPDIR": staging_directory()}
+        # Its temporary files are deleted with `directory`, also after pip was killed.
+        self._variables = {**REPRODUCIBLE, **os.environ, "TMPDIR": mkdtemp(dir=directory)}
         if find_spec("pip") is None:
             self._location = [str(_borrow_pip(directory))]
             if not {"--index-url", "--no-index"}.intersection(options):

@@ -30,7 +30,10 @@ class Resolver:
     """A context manager that keeps the wheels it returns in a temporary directory. Its methods block."""
 
     def __init__(self, pip_options: Sequence[str] = ()) -> None:
-        self._temporary = TemporaryDirectory(prefix="windlass-wheels-", dir=staging_directory())
+        # A build may outlive an interrupted pip, and still write there.
+        self._temporary = TemporaryDirectory(
+            prefix="windlass-wheels-", dir=staging_directory(), ignore_cleanup_errors=True
+        )
         self.directory = Path(self._temporary.name)
         try:
             self._pip = Pip(self.directory, pip_options)

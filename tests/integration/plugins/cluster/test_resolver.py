@@ -244,3 +244,19 @@ def test_a_local_shallow_clone_is_rejected_before_git_runs(resolver, tmp_path):
     (tmp_path / ".git/shallow").touch()
     with pytest.raises(PluginError, match="shallow clone; pass the folder"):
         resolver.request(f"demo @ git+file://localhost{tmp_path}@v1")
+
+
+def test_a_killed_pip_leaves_no_temporary_files(tmp_path, monkeypatch):
+    staging = tmp_path / "staging"
+    staging.mkdir()
+    monkeypatch.setattr("windlass_cluster.resolving.resolver.staging_directory", lambda: str(staging))
+    project = write_project(tmp_path, "demo")
+    record = tmp_path / "tmpdir"
+    backend = f"import os\nopen('{record}', 'w').write(os.environ['TMPDIR'])\nos.kill(os.getppid(), 9)\n"
+    (project / "backend.py").write_text(backend)
+
+    with Resolver(["--no-index", "--no-cache-dir"]) as resolver, pytest.raises(PluginError):
+        resolver.request(str(project))
+
+    assert record.read_text().startswith(str(staging))
+    assert list(staging.iterdir()) == []

@@ -35,6 +35,7 @@ nav:
       - manifests/storage.md
       - manifests/networks.md
       - manifests/ingress.md
+      - manifests/gateway_api.md
       - manifests/scheduling.md
       - manifests/addons.md
       - manifests/limits.md

@@ -90,6 +90,10 @@ class Resolver:
             if not self._view.ready():
                 return Answer(SERVFAIL)
             return _select(self._records(labels, labels[: -len(self._origin)]), kind)
+        if labels[-1:] == ("localhost",) and kind not in ("A", "AAAA", "ANY"):
+            # No such record exists (RFC 6761). gRPC queries the TXT record of `_grpc_config.localhost` before it
+            # connects, so a liveness probe would otherwise depend on the upstream resolvers.
+            return Answer()
         address = reverse_address(labels)
         if address is None:
             return None

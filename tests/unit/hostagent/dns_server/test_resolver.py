@@ -95,6 +95,17 @@ def test_other_names_are_not_resolved_locally(ask, name):
     assert ask(name) is None
 
 
+@pytest.mark.parametrize(("name", "kind"), [("_grpc_config.localhost", "TXT"), ("_grpclb._tcp.localhost", "SRV")])
+def test_grpc_connects_to_localhost_without_an_upstream_resolver(ask, name, kind):
+    assert ask(name, kind) == NODATA
+    assert ask(f"{name}.example.com", kind) is None
+
+
+@pytest.mark.parametrize("kind", ["A", "AAAA"])
+def test_the_upstream_resolver_decides_the_addresses_below_localhost(ask, kind):
+    assert ask("shop.localhost", kind) is None
+
+
 def test_a_dot_inside_a_label_is_no_border(resolver):
     """One label `svc.cluster` does not end in our zone."""
     assert resolver.resolve(("web", "shop", "svc.cluster", "local"), "A") is None

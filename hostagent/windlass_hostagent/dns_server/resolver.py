@@ -94,6 +94,10 @@ class Resolver:
             # No such record exists (RFC 6761). gRPC queries the TXT record of `_grpc_config.localhost` before it
             # connects, so a liveness probe would otherwise depend on the upstream resolvers.
             return Answer()
+        return self._reverse(labels, kind)
+
+    def _reverse(self, labels: Labels, kind: str) -> Answer | None:
+        """Resolve the reverse name of an address in the cluster. Return None for any other name."""
         address = reverse_address(labels)
         if address is None:
             return None

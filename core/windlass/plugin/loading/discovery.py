@@ -19,6 +19,7 @@ from windlass.plugin.loading.installation import SAME_PACKAGE
 from windlass.plugin.loading.minimum_version import ATTRIBUTE, minimum_in_source, version_error
 from windlass.plugin.loading.records import FILE, OWN_DISTRIBUTION, PluginRecord, PluginState
 from windlass.plugin.loading.reserved import PLUGINS, is_reserved, override_warning
+from windlass.plugin.loading.safeguards import mark_safeguard
 from windlass.version import __version__
 
 Source = metadata.EntryPoint | PluginFile
@@ -34,7 +35,7 @@ def import_plugins(
     """
     records: dict[str, PluginRecord] = {}
     wanted: list[Found] = []
-    found = [(PluginRecord(source.name, source.module, *_distribution_of(source)), source) for source in sources]
+    found = [(_record_of(source), source) for source in sources]
     found = _without_overridden(found, config)
     for record, source in sorted(found, key=lambda pair: (pair[0].distribution != OWN_DISTRIBUTION, pair[0].name)):
         if records.setdefault(record.name, record) is record and _may_load(record, config):
@@ -50,6 +51,7 @@ def import_plugins(
     for record, _ in found:
         first = records[record.name]
         if first is not record:
+            first.is_safeguard |= record.is_safeguard
             first.fail(
                 f"the name is claimed by {first.distribution} and by {record.distribution}", breaks_contract=True
             )
@@ -135,10 +137,15 @@ def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatc
     return module
 
 
-def _distribution_of(source: Source) -> tuple[str, str]:
+def _record_of(source: Source) -> PluginRecord:
+    """Return a record with what is known before the import."""
     if isinstance(source, PluginFile):
-        return FILE, "-"
-    return _name_and_version(source.dist) if source.dist is not None else ("unknown", "0")
+        return PluginRecord(source.name, source.module, FILE, "-")
+    if source.dist is None:
+        return PluginRecord(source.name, source.module, "unknown", "0")
+    record = PluginRecord(source.name, source.module, *_name_and_version(source.dist))
+    mark_safeguard(record, source.dist)
+    return record
 
 
 @lru_cache

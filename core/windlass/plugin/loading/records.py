@@ -33,7 +33,7 @@ class PluginRecord:
     which it has a wrapper.
     `isolated` means that its drivers run in a separate process. `mistakes` do not keep it from loading.
     `disabled` has the reason for each registration that is not in `drivers`. `failures` are its recent calls that
-    failed or are overdue.
+    failed or are overdue. `is_safeguard` means that an API server does not start if the plugin has failed.
     """
 
     name: str
@@ -45,6 +45,7 @@ class PluginRecord:
     traceback: str = ""
     breaks_contract: bool = False
     isolated: bool = False
+    is_safeguard: bool = False
     hooks: list[str] = field(default_factory=list)
     wraps: set[str] = field(default_factory=set)
     drivers: list[str] = field(default_factory=list)

@@ -1,44 +1,47 @@
-"""The built-in plugins that an API server must not lose by accident.
+"""Safeguards: the plugins without which an API server would accept requests that it should reject or audit.
 
-Without one, it would accept requests that it should reject or audit. They are listed here, because a module that
-cannot be imported declares nothing.
+A distribution declares one by repeating the plugin's entry point in the group `windlass.safeguards`. The declaration
+is metadata, because a module that cannot be imported declares nothing. A plugin that is not installed has no metadata
+either: `[plugins] required` covers that case.
+
+An editable installation keeps the metadata of the day on which it was installed. Core has safeguards itself, so if
+Windlass's metadata has none, it predates the group. Every built-in plugin then counts as a safeguard.
 """
 
 from collections.abc import Mapping
+from functools import lru_cache
+from importlib import metadata
 
 from windlass.errors import PluginError
+from windlass.plugin.loading.entry_points import PROJECT
 from windlass.plugin.loading.records import PluginRecord, PluginState
 
-SAFEGUARDS = (
-    "windlass-admission",
-    "windlass-api-node-revocation",
-    "windlass-api-quota",
-    "windlass-api-services",
-    "windlass-audit",
-    "windlass-auth",
-    "windlass-backups",
-    "windlass-compose",
-    "windlass-devices-claims",
-    "windlass-devices-sharing",
-    "windlass-extensions-policies",
-    "windlass-extensions-webhooks",
-    "windlass-network-wireguard",
-    "windlass-pod-security",
-    "windlass-queues",
-    "windlass-rollouts",
-    "windlass-run",
-    "windlass-users",
-    # Some of the above are skipped if one of these fails.
-    "windlass-kinds",
-    "windlass-kinds-batch",
-    "windlass-kinds-resource",
-)
+GROUP = "windlass.safeguards"
+
+
+def mark_safeguard(record: PluginRecord, distribution: metadata.Distribution) -> None:
+    """Set `is_safeguard` from the plugin's own distribution, and note each declaration that names no plugin."""
+    declared, unknown = _declarations(distribution)
+    is_stale = not declared and not record.is_third_party
+    record.is_safeguard = is_stale or record.name in declared
+    record.note_mistakes(
+        f"the entry point {name} in {GROUP} has no effect: the distribution has no plugin of that name"
+        for name in sorted(unknown)
+    )
+
+
+@lru_cache
+def _declarations(distribution: metadata.Distribution) -> tuple[set[str], set[str]]:
+    """Return the names in the group, and those of them that are not among the distribution's plugins."""
+    entry_points = distribution.entry_points
+    declared = entry_points.select(group=GROUP).names
+    return declared, declared - entry_points.select(group=PROJECT).names
 
 
 def check_safeguards(records: Mapping[str, PluginRecord]) -> None:
-    """Raise PluginError if one of them has failed. One that the configuration leaves out has not."""
+    """Raise PluginError if a safeguard has failed. One that the configuration leaves out has not."""
     for record in records.values():
-        if record.name in SAFEGUARDS and record.state is PluginState.FAILED and not record.is_third_party:
+        if record.is_safeguard and record.state is PluginState.FAILED:
             raise PluginError(
                 f"{record.describe()}. The API server needs this plugin to check requests. Repair the installation, "
                 f'or add "{record.name}" to [plugins] blocked to run without those checks'

@@ -168,14 +168,13 @@ class WindlassGroup(click.Group):
         return owned.value
 
     def _all(self, ctx: click.Context) -> dict[str, Command]:
-        """Return the cluster manager's commands, core's own, then those of the other plugins."""
+        """Return core's own commands, then those of the plugins."""
         with seldom_collecting():
             enabled = self._from_plugins(ctx).enabled()
         found = {name: command for name, command in enabled.items() if " " not in name}  # others are subcommands
-        first = {name: command for name, command in found.items() if self._from_plugins(ctx).is_cluster_managers(name)}
         candidates = {name: self._own(ctx, name) for name in (*FALLBACK_COMMANDS, *OWN_COMMANDS)}
         own = {name: command for name, command in candidates.items() if command}
-        return {**first, **own} | {name: command for name, command in found.items() if name not in own}
+        return own | {name: command for name, command in found.items() if name not in own}
 
     def _visible(self, ctx: click.Context) -> dict[str, Command]:
         return {name: command for name, command in self._all(ctx).items() if not getattr(command, "hidden", False)}

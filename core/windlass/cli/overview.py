@@ -13,21 +13,12 @@ from windlass.plugin.registration import CommandGroup, CommandRegistration
 from windlass.version import is_core_alone, needs_full_install
 
 GROUPS = get_args(CommandGroup)
-FIRST = ("apply", "create", "delete", "diff", "why")
-"""These lead their group, whichever plugin has them. The others follow by plugin."""
 KUBECTL_COMMANDS = """
     annotate api-resources api-versions apply attach auth autoscale certificate cluster-info completion config cordon cp
     create debug delete describe diff drain edit events exec explain expose get kustomize label logs options patch
     plugin port-forward proxy replace rollout run scale set taint top uncordon version wait
 """
 CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
-COMMANDS_OUTSIDE_CORE = """
-    abandon-writes backup bundle compose config convert cordon create dashboard demote describe diff doctor drain
-    encrypt-secrets erase-history exec explain fence hello history host hostagent images ingress join logs machines
-    port-forward queues recover remove replay reset-identity restore rollout rotate-ca run runs scale service storage
-    token top uncordon unfence upgrade usage users volumes why
-"""
-"""The commands that core alone lacks."""
 SYNONYMS = {
     "deploy": "apply",
     "inspect": "describe",
@@ -54,7 +45,7 @@ def summary(command: Command) -> str:
 def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]) -> None:
     """Write one section per group, with the descriptions of all sections aligned."""
     width = max(map(len, commands))
-    commands = {name: commands[name] for name in (*FIRST, *commands) if name in commands}
+    commands = dict(sorted(commands.items(), key=lambda item: -_priority(item[1])))
     for group in GROUPS:
         if rows := [
             (name.ljust(width), summary(command)) for name, command in commands.items() if _group(command) == group
@@ -65,8 +56,13 @@ def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]
 
 def unknown_command(name: str, known: Collection[str]) -> str:
     """Return the error for a command that does not exist."""
-    if name in COMMANDS_OUTSIDE_CORE.split() and is_core_alone():
-        return needs_full_install(f"`windlass {name}`")
+    error = _with_advice(name, known)
+    if is_core_alone():  # it cannot know the commands of plugins that are not installed
+        return f"{error}\nhint: {needs_full_install('a command of the other built-in plugins')}"
+    return error
+
+
+def _with_advice(name: str, known: Collection[str]) -> str:
     error = f"No such command {name!r}."
     advice = "".join(f" {sentence}" for sentence in unknown_command_hints(name, known))
     if name in ("start", "stop"):
@@ -82,3 +78,7 @@ def unknown_command(name: str, known: Collection[str]) -> str:
 
 def _group(command: Command) -> str:
     return command.group if isinstance(command, CommandRegistration) and command.group in GROUPS else "plugins"
+
+
+def _priority(command: Command) -> int:
+    return command.priority if isinstance(command, CommandRegistration) else 0

@@ -12,12 +12,15 @@ FINISHING: dict[str, bool | tuple[str, ...]] = {
     **dict.fromkeys(("apply", "delete", "up", "down", "restart"), True),
     "plugins": ("install", "uninstall", "new"),
 }
+PRIORITIES = {"apply": 2, "delete": 1}
 
 
 def _own(group: CommandGroup, name: str, module: str, summary: str) -> dict[str, CommandRegistration]:
     target = f"windlass.cli.commands.{module}:{name}"
     needs_linux = module == "control_plane"
-    return {name: CommandRegistration(name, target, summary, group, needs_linux, FINISHING.get(name, False))}
+    finishes = FINISHING.get(name, False)
+    priority = PRIORITIES.get(name, 0)
+    return {name: CommandRegistration(name, target, summary, group, needs_linux, finishes, priority)}
 
 
 OWN_COMMANDS = {

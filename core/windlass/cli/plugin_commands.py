@@ -91,10 +91,6 @@ class PluginCommands:
         found = self._of_cluster_manager.get(name) or self._installed.get(name)
         return found is not None and not found.is_third_party
 
-    def is_cluster_managers(self, name: str) -> bool:
-        """Return whether a command belongs to the cluster manager."""
-        return name in self._of_cluster_manager
-
     def built_in(self, name: str) -> Command | None:
         """Return a built-in plugin's command, even if a third party's overrides it."""
         found = self._of_cluster_manager.get(name) or self._of_built_in_plugins.get(name)

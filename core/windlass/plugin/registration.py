@@ -37,6 +37,7 @@ class CommandRegistration:
         CommandRegistration("prices", "node_prices.cli:prices", "List the nodes' prices.", group="cluster")
 
     `target` is `module:attribute`. `summary` is the command's line in `--help`, under the heading of its `group`.
+    A higher `priority` comes first there. Equal ones keep the order of their plugins and of their registration.
     With `needs_linux`, as for all daemons, running it on another system is an error.
 
     A command that changes something sets `finishes`, and then runs within `windlass.commands.finishing`, except with
@@ -49,6 +50,7 @@ class CommandRegistration:
     group: CommandGroup = "plugins"
     needs_linux: bool = False
     finishes: bool | tuple[str, ...] = False
+    priority: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,11 +7,17 @@ FINISHING: dict[str, bool | tuple[str, ...]] = {
     "rollout": ("pause", "resume", "restart", "undo"),
 }
 """The commands for applications that change something; see `CommandRegistration.finishes`."""
+PRIORITIES = dict.fromkeys(("create", "delete", "diff"), 1)
+"""The commands that follow `apply` at the top of `windlass --help`."""
+
+
+def _application_command(name: str, path: str, summary: str) -> CommandRegistration:
+    finishes = FINISHING.get(name, False)
+    return CommandRegistration(name, path, summary, "applications", finishes=finishes, priority=PRIORITIES.get(name, 0))
 
 
 def _command(name: str, target: str, summary: str) -> CommandRegistration:
-    path = f"windlass_cli.commands.{target}"
-    return CommandRegistration(name, path, summary, "applications", finishes=FINISHING.get(name, False))
+    return _application_command(name, f"windlass_cli.commands.{target}", summary)
 
 
 def _node_command(name: str, target: str, summary: str) -> CommandRegistration:
@@ -20,8 +26,7 @@ def _node_command(name: str, target: str, summary: str) -> CommandRegistration:
 
 def _core_command(name: str, summary: str) -> CommandRegistration:
     """Register a command that core also offers alone, so that it is blocked and disabled like the others."""
-    path = f"windlass.cli.commands.{name}:{name}"
-    return CommandRegistration(name, path, summary, "applications", finishes=FINISHING.get(name, False))
+    return _application_command(name, f"windlass.cli.commands.{name}:{name}", summary)
 
 
 COMMANDS = [

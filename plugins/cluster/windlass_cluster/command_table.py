@@ -17,7 +17,8 @@ FINISHING: dict[str, bool | tuple[str, ...]] = {
 
 def _command(name: str, target: str, summary: str) -> CommandRegistration:
     path = f"windlass_cluster.commands.{target}"
-    return CommandRegistration(name, path, summary, "cluster", name not in PORTABLE, FINISHING.get(name, False))
+    needs_linux = name not in PORTABLE
+    return CommandRegistration(name, path, summary, "cluster", needs_linux, FINISHING.get(name, False), priority=1)
 
 
 COMMANDS = [

@@ -4,5 +4,7 @@ from windlass import CommandRegistration
 
 PATH = "/windlass.dev/diagnosis"
 COMMANDS = [
-    CommandRegistration("why", "windlass_diagnosis.command:why", "Show why something does not work.", "applications"),
+    CommandRegistration(
+        "why", "windlass_diagnosis.command:why", "Show why something does not work.", "applications", priority=1
+    ),
 ]

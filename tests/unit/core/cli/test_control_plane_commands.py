@@ -10,13 +10,12 @@ import pytest
 
 from tests.support.command_line import run_windlass
 from windlass import version
-from windlass.cli import overview, plugin_commands
+from windlass.cli import plugin_commands
 from windlass.cli.commands import control_plane
 from windlass.cli.local.cluster import LocalCluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.table import ProcessTable
 from windlass.cli.main import cli
-from windlass.cli.own_commands import FALLBACK_COMMANDS
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import restart as whole_restart
@@ -77,17 +76,14 @@ def test_the_whole_replaces_the_fallbacks():
     assert cli.get_command(click.Context(cli), "up") is whole_up.up
 
 
-def test_core_knows_every_command_of_the_whole():
-    commands = {name for name in plugin_commands.PluginCommands([]).enabled() if " " not in name}
-    assert commands - FALLBACK_COMMANDS.keys() == set(overview.COMMANDS_OUTSIDE_CORE.split())
-
-
 @pytest.mark.usefixtures("alone", "data_dir")
 def test_core_says_what_needs_the_whole(tmp_path):
     assert cli.get_command(click.Context(cli), "up") is control_plane.up
     assert "+core" in run("version")
     assert "hello" not in run("--help")
-    assert f"{sys.executable} -m pip install" in run_windlass(["join"]).output
+    unknown = run_windlass(["join"]).output
+    assert "No such command 'join'" in unknown
+    assert f"{sys.executable} -m pip install" in unknown
     assert "needs the whole" in run("plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
     for arguments in (["up", "--store", "zookeeper"], ["plugins", "install", "--cluster", "mine"]):
         with pytest.raises(WindlassError, match="needs the whole"):

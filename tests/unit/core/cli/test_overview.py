@@ -62,6 +62,13 @@ def test_third_parties_are_listed_in_full(tmp_path):
     assert run_windlass(["lazy"]).output.startswith("windlass ")
 
 
+@pytest.mark.parametrize(("priority", "before"), [(1, "reset-identity"), (0, "users")])
+def test_a_priority_places_a_command_in_its_group(tmp_path, priority, before):
+    (tmp_path / "mine.py").write_text(PLUGIN.replace('"cluster"', f'"cluster", priority={priority}'))
+    names = re.findall(r"^  ([a-z]\S+)  ", run_windlass(["--help"]).output, re.MULTILINE)
+    assert names[names.index("lazy") - 1] == before
+
+
 def test_the_tables_list_what_the_hooks_register():
     own = metadata.distribution("windlass").entry_points
     tables = {one.name: one.load() for one in own.select(group="windlass.commands")}

@@ -66,7 +66,7 @@ class MetricReader:
             replicas, name, current = await self._readers[kind](self, source, target)
         except (ApiError, MetricError) as error:
             message = f"failed to get {_describe(kind, source)}: {error}"
-            return Failure(f"FailedGet{kind}Metric", str(error), message, {"type": kind})
+            return Failure(f"FailedGet{kind}Metric", str(error), message)
         identity = {key: source[key] for key in ("container", "name", "metric", "describedObject") if key in source}
         return Proposal(replicas, name, {"type": kind, METRIC_SOURCE_FIELDS[kind]: {**identity, "current": current}})
 

@@ -31,12 +31,16 @@ class Proposal:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A metric that could not be read. `reason` is for the condition and the event, and `status` has its type."""
+    """A metric that could not be read. `reason` is for the condition and the event."""
 
     reason: str
     message: str
     event_message: str
-    status: Obj
+
+    @property
+    def status(self) -> Obj:
+        """An empty entry, as in Kubernetes. Clients take a type to mean that its field is set, and crash without it."""
+        return {"type": ""}
 
 
 @dataclass(frozen=True, slots=True)

@@ -69,6 +69,7 @@ def test_a_metric_that_no_source_provides(windlass_module_cluster):
     message = next(one["message"] for one in found["status"]["conditions"] if one["type"] == "ScalingActive")
     assert "unable to get metric moon: no metrics source provides it (queried: published, " in message
     assert cluster.get("deployments", "lost")["spec"]["replicas"] == 2
+    assert found["status"]["currentMetrics"] == [{"type": ""}], "kube-state-metrics crashes on a type without its field"
 
 
 def test_two_autoscalers_of_the_same_pods_do_nothing(windlass_module_cluster):

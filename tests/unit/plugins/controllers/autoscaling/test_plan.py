@@ -8,7 +8,7 @@ from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal,
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 SPEC = {"minReplicas": 2, "maxReplicas": 10}
-LOST = Failure("FailedGetPodsMetric", "nobody knows", "failed to get pods metric value: nobody knows", {"type": "Pods"})
+LOST = Failure("FailedGetPodsMetric", "nobody knows", "failed to get pods metric value: nobody knows")
 
 
 def wants(replicas, name="cpu"):

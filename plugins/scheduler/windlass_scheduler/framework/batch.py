@@ -6,6 +6,10 @@ evaluated for all rows at once as if each had one more pod of the class ("level"
 (other classes, nodes, deleted pods) are detected through the table's row versions, and only those rows are evaluated
 again. A typical decision thus costs one argmax and a few scalar updates, and equals a full evaluation.
 
+A row is a node in the `NodeTable`. A plugin is *row-local* if its result for a row depends on that row alone, and only
+such results are cached. The others, such as pod affinity, are *multi-row*, and run for each pod. `place` shows the
+steps: find the class's state, refresh it, take the best row, assume the pod there, and advance the state.
+
 Small classes share the vector of their shape (`windlass_scheduler.shapes`), and add the remaining scores for each pod.
 
 Two alternatives were rejected. A heap of rows is faster for very many nodes, but each rebuild costs a Python object per
@@ -14,7 +18,7 @@ node. Evaluating the changed row immediately costs about 60 microseconds of NumP
 
 from collections import OrderedDict
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
@@ -37,53 +41,56 @@ TIE_SPAN = 1e-6
 """Scores that differ by less are treated as equal, and the seeded row order breaks the tie."""
 
 
+@dataclass(slots=True, eq=False)
 class _ClassState:
-    """The cached results of one class.
+    """What the planner remembers about one class, or about one shape that several small classes share.
 
-    `final` has the results of row-local plugins, and is valid for the table's `version`. Both `only_local` and
-    `only_others` omit the plugins that skip the class. The first also omits multi-row plugins, the second row-local
-    ones. `used` counts the pods that one look-ahead served. `disturbed` means that the table changes between any two of
-    them. `per_pod` are the row-local plugins that `final` omits because it serves a shape. `streak` counts the pods
-    that were placed with no other change between them, the last one at the table's version `placed_at`.
+    The fields form three groups: the cached vector, the plugins that it covers, and the look-ahead that keeps it
+    current. The invariant is that `scores` equals a full evaluation whenever `version` is the table's, no plugin is
+    `outdated`, and `named_rows` is None. `BatchPlanner._refresh` establishes it, and `_advance` preserves it.
     """
 
-    __slots__ = (
-        "disturbed",
-        "final",
-        "is_shared",
-        "level",
-        "levels",
-        "named",
-        "only_local",
-        "only_others",
-        "outdated",
-        "per_pod",
-        "placed_at",
-        "rejected",
-        "shift",
-        "skipped",
-        "streak",
-        "used",
-        "version",
-    )
+    is_shared: bool
+    """Whether it serves a shape. The next pod may then be of another class, so `pre_filter` runs for each pod."""
+    unshared: frozenset[str]
+    """The row-local plugins that read more of a pod than its shape. Empty unless `is_shared`."""
+    tie_shift: int
+    """Rotates the order that breaks ties, so that different classes do not all prefer the same of equal rows."""
 
-    def __init__(self, shift: int, per_pod: frozenset[str], *, is_shared: bool) -> None:
-        self.is_shared = is_shared
-        self.version = self.placed_at = -1
-        self.per_pod = per_pod
-        self.streak = 0
-        self.shift = shift
-        self.skipped: frozenset[str] = frozenset()
-        self.only_local: frozenset[str] = frozenset()
-        self.only_others: frozenset[str] | None = None
-        self.outdated: set[str] = set()
-        self.rejected = False
-        self.disturbed = False
-        self.used = 0
-        self.named: Counts | None = None
-        self.final: Scores = np.empty(0)
-        self.level: Counts = np.empty(0, dtype=np.int64)
-        self.levels: list[Scores] = []
+    # The cached vector.
+    scores: Scores = field(default_factory=lambda: np.empty(0))
+    """The weighted score of each row from the cached plugins, or minus infinity if one of them rejects the row."""
+    version: int = -1
+    """The table's version for which `scores` is valid. -1 forces a full evaluation."""
+    outdated: set[str] = field(default_factory=set)
+    """The plugins whose input has changed outside the table, which no version would show."""
+
+    # The last result of `pre_filter`, and what follows from it. The framework takes the plugins to skip, not to run.
+    rejected: bool = False
+    """Whether it rejected the pod on all rows."""
+    named_rows: Counts | None = None
+    """The only rows that it allows, if it names any. These few are evaluated for each pod, and `scores` is not used."""
+    skipped: frozenset[str] = frozenset()
+    """The plugins that do not apply to the pod."""
+    skip_in_cache: frozenset[str] = frozenset()
+    """The plugins that `scores` leaves out: the skipped, the multi-row and the unshared ones."""
+    skip_per_pod: frozenset[str] | None = None
+    """The plugins that the evaluation for each pod leaves out: the skipped and the cached ones. None if that is all."""
+
+    # The look-ahead. It assumes that only this state's pods change the rows, so a new evaluation discards it.
+    ahead: list[Scores] = field(default_factory=list)
+    """`ahead[n][row]` is the row's score once it has received n + 1 pods since the last evaluation."""
+    row_levels: Counts = field(default_factory=lambda: np.empty(0, dtype=np.int64))
+    """How many pods each row has received since the last evaluation."""
+    served: int = 0
+    """How many placements have taken their row's new score from `ahead`."""
+    disturbed: bool = False
+    """Whether the last look-ahead was discarded before it served two pods. No other starts until the table is quiet."""
+    streak: int = 0
+    """How many pods have followed each other with no other change between them. A shape cannot know how many more
+    will come, because they are of different classes, so this is its estimate."""
+    placed_at: int = -1
+    """The table's version after the last placement. A later `columns_version` ends the streak."""
 
 
 class BatchPlanner:
@@ -148,11 +155,11 @@ class BatchPlanner:
         self._table.assume(pod, row)
 
     def _best_row(self, state: _ClassState, pod: PodInfo) -> int | None:
-        if state.named is not None:
-            return self._best_named(state, pod, state.named)
-        scores = state.final
-        if state.only_others is not None:
-            scores = self._with_others(pod, state.final.copy(), state.only_others)
+        if state.named_rows is not None:
+            return self._best_named(state, pod, state.named_rows)
+        scores = state.scores
+        if state.skip_per_pod is not None:
+            scores = self._with_others(pod, state.scores.copy(), state.skip_per_pod)
         row = int(scores.argmax())
         return row if scores[row] > -np.inf else None
 
@@ -161,17 +168,17 @@ class BatchPlanner:
         if not len(rows):
             return None
         scores = self._evaluate(state, pod, rows, None)
-        if state.only_others is not None and scores.max() > -np.inf:
-            scores += self._with_others(pod, np.zeros(self._table.size), state.only_others)[rows]
+        if state.skip_per_pod is not None and scores.max() > -np.inf:
+            scores += self._with_others(pod, np.zeros(self._table.size), state.skip_per_pod)[rows]
         best = int(scores.argmax())
         return int(rows[best]) if scores[best] > -np.inf else None
 
-    def _with_others(self, pod: PodInfo, total: Scores, only_others: frozenset[str]) -> Scores:
+    def _with_others(self, pod: PodInfo, total: Scores, skip_per_pod: frozenset[str]) -> Scores:
         """Add the results of plugins that read several rows and must run for each pod."""
         view = TableView(self._table, pod.requirements)
-        for _, scores in self._framework.scores(pod, view, only_others):
+        for _, scores in self._framework.scores(pod, view, skip_per_pod):
             total += scores
-        np.putmask(total, ~self._framework.feasible(pod, view, only_others), -np.inf)
+        np.putmask(total, ~self._framework.feasible(pod, view, skip_per_pod), -np.inf)
         return total
 
     def invalidate(self, plugin: str) -> None:
@@ -264,8 +271,9 @@ class BatchPlanner:
         key = shape_of(requirements) if is_shared else requirements
         state = self._states.get(key)
         if state is None:
-            per_pod = self._framework.per_pod_plugins if is_shared else frozenset()
-            state = self._states[key] = _ClassState(int(self._random.integers(1 << 30)), per_pod, is_shared=is_shared)
+            unshared = self._framework.per_pod_plugins if is_shared else frozenset()
+            state = _ClassState(is_shared, unshared, tie_shift=int(self._random.integers(1 << 30)))
+            self._states[key] = state
             if len(self._states) > MAX_CLASSES:
                 self._states.popitem(last=False)
         else:
@@ -274,9 +282,10 @@ class BatchPlanner:
         return state
 
     def _refresh(self, state: _ClassState, pod: PodInfo) -> None:
+        """Bring a state up to the table's version at the least cost: evaluate no row, the changed rows, or all."""
         table = self._table
         is_current = state.version == table.version
-        is_cacheable = self._framework.caches_pre_filter and state.only_others is None and not pod.requirements.claims
+        is_cacheable = self._framework.caches_pre_filter and state.skip_per_pod is None and not pod.requirements.claims
         if is_current and is_cacheable and not (state.outdated or state.is_shared):
             return
         if len(self._ties) < table.size:
@@ -289,9 +298,9 @@ class BatchPlanner:
             state.version = -1
             return
         same_plugins = self._set_active_plugins(state, found)
-        if state.named is not None or (is_current and same_plugins):
+        if state.named_rows is not None or (is_current and same_plugins):
             return
-        ignores_labels = self._framework.pod_reading_plugins <= state.only_local
+        ignores_labels = self._framework.pod_reading_plugins <= state.skip_in_cache
         if same_plugins and ignores_labels and state.version >= table.columns_version:
             state.version = table.version  # every binding may add labels, which must not cost the look-ahead
             return
@@ -301,19 +310,20 @@ class BatchPlanner:
         if (
             same_plugins
             and version >= (0 if state.is_shared else table.whole_version)
-            and len(state.final) == table.size
+            and len(state.scores) == table.size
         ):
             self._update(state, pod, version)
         else:
-            state.final = self._evaluate(state, pod, None, None)
+            state.scores = self._evaluate(state, pod, None, None)
         state.version = table.version
-        if state.levels:
-            state.disturbed = state.used < 2
-        elif table.columns_version == version + 1:
+        # The look-ahead started from the old scores. Whether it paid off decides whether another one starts.
+        if state.ahead:
+            state.disturbed = state.served < 2
+        elif table.columns_version == version + 1:  # a single change, usually this state's own placement
             state.disturbed = False
-        state.levels = []
-        state.used = 0
-        state.level = np.zeros(table.size, dtype=np.int64)
+        state.ahead = []
+        state.served = 0
+        state.row_levels = np.zeros(table.size, dtype=np.int64)
 
     def _set_active_plugins(self, state: _ClassState, found: PreFiltered) -> bool:
         """Record which plugins take part. Return whether the cached per-row results are still valid."""
@@ -321,15 +331,15 @@ class BatchPlanner:
         is_outdated = not state.outdated <= found.skipped | framework.other_plugins
         state.outdated = set()
         if found.skipped != state.skipped or state.version < 0:
-            only_local = found.skipped | framework.other_plugins | state.per_pod
-            is_outdated = is_outdated or only_local != state.only_local
+            skip_in_cache = found.skipped | framework.other_plugins | state.unshared
+            is_outdated = is_outdated or skip_in_cache != state.skip_in_cache
             state.skipped = found.skipped
-            state.only_local = only_local
-            alone = framework.is_row_local(found.skipped) and not state.per_pod
-            state.only_others = None if alone else found.skipped | (framework.row_local_plugins - state.per_pod)
+            state.skip_in_cache = skip_in_cache
+            alone = framework.is_row_local(found.skipped) and not state.unshared
+            state.skip_per_pod = None if alone else found.skipped | (framework.row_local_plugins - state.unshared)
         named = None if found.node_names is None else self._rows_named(found.node_names)
-        is_outdated = is_outdated or (named is None) != (state.named is None)
-        state.named = named
+        is_outdated = is_outdated or (named is None) != (state.named_rows is None)
+        state.named_rows = named
         return not is_outdated
 
     def _rows_named(self, names: frozenset[str]) -> Counts:
@@ -340,43 +350,43 @@ class BatchPlanner:
         """Re-evaluate the rows that changed since `version`."""
         dirty = np.flatnonzero(self._table.row_versions[: self._table.size] > version)
         if len(dirty) * 4 >= self._table.size:
-            state.final = self._evaluate(state, pod, None, None)
+            state.scores = self._evaluate(state, pod, None, None)
         elif len(dirty):
-            state.final[dirty] = self._evaluate(state, pod, dirty, None)
+            state.scores[dirty] = self._evaluate(state, pod, dirty, None)
 
     def _evaluate(self, state: _ClassState, pod: PodInfo, rows: Counts | None, ahead: Counts | None) -> Scores:
         view = TableView(self._table, pod.requirements, rows, ahead)
-        mask = self._framework.feasible(pod, view, state.only_local)
-        if ahead is None and rows is not None and len(rows) == 1 and (not mask[0] or state.named is not None):
+        mask = self._framework.feasible(pod, view, state.skip_in_cache)
+        if ahead is None and rows is not None and len(rows) == 1 and (not mask[0] or state.named_rows is not None):
             return np.where(mask, 0.0, -np.inf)  # a single candidate needs no score
-        scores = self._framework.total_score(pod, view, state.only_local)
+        scores = self._framework.total_score(pod, view, state.skip_in_cache)
         indexes = np.arange(self._table.size) if rows is None else rows
-        scores += self._ties.take(indexes + state.shift % max(1, len(self._ties)), mode="wrap")
+        scores += self._ties.take(indexes + state.tie_shift % max(1, len(self._ties)), mode="wrap")
         scores[~mask] = -np.inf
         return scores
 
     def _look_ahead(self, state: _ClassState, pod: PodInfo, more: int) -> None:
         """Evaluate all rows as if each had one more pod. In small clusters, evaluate several levels at once."""
         size = self._table.size
-        levels = len(state.levels) + 1 + np.arange(min(more, max(1, LOOKAHEAD_ROWS // size)))
-        ahead = (levels[:, np.newaxis] - state.level).ravel()
+        levels = len(state.ahead) + 1 + np.arange(min(more, max(1, LOOKAHEAD_ROWS // size)))
+        ahead = (levels[:, np.newaxis] - state.row_levels).ravel()
         scores = self._evaluate(state, pod, np.tile(np.arange(size), len(levels)) if len(levels) > 1 else None, ahead)
-        state.levels.extend(scores.reshape(len(levels), size))
+        state.ahead.extend(scores.reshape(len(levels), size))
 
     def _advance(self, state: _ClassState, pod: PodInfo, row: int, more: int) -> None:
         """Update the row that received a pod from the look-ahead's results."""
-        if state.named is not None or pod.requirements.device_share is not None:
+        if state.named_rows is not None or pod.requirements.device_share is not None:
             return
-        level = int(state.level[row]) + 1
-        if level > len(state.levels):
+        level = int(state.row_levels[row]) + 1
+        if level > len(state.ahead):
             if state.disturbed or more < 4 + self._table.size // 1000:
                 return  # too few pods follow; the next refresh evaluates just this row
-            state.level[row] = level
+            state.row_levels[row] = level
             version = state.version
             state.version = -1
             self._look_ahead(state, pod, more)
             state.version = version
-        state.level[row] = level
-        state.used += 1
-        state.final[row] = state.levels[level - 1][row]
+        state.row_levels[row] = level
+        state.served += 1
+        state.scores[row] = state.ahead[level - 1][row]
         state.version = self._table.version

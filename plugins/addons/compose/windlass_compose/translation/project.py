@@ -1,4 +1,14 @@
-"""Translates a whole project."""
+"""Translates a whole project, in five phases whose order follows from what each one reads.
+
+1. `_prepare` settles the inputs that depend on other services: which services run, where data is, who shares a pod.
+2. `_assemble` builds each service's pod, with its claims and its published ports.
+3. `_connect` adds what needs all pods: names, shared pods and shared nodes. It is the last phase that edits a pod.
+4. `build_workload` hashes each pod's template into a revision. Another revision replaces the service's containers.
+5. `_record` notes facts for later commands. It writes outside of the templates, so it replaces nothing.
+
+So a step that only notes a fact belongs in the last phase. One that changes the templates of deployed services needs a
+new `Edition`, or the next apply would replace their containers; see `editions`.
+"""
 
 from collections.abc import Mapping
 from graphlib import CycleError, TopologicalSorter
@@ -76,26 +86,18 @@ def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], 
     """Return the objects that precede the workloads, and the workloads. Errors are left in `project`."""
     services = project.model.get("services") or {}
     project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
-    add_routers(project)
-    choose_storage(project)
-    apply_images(project)
-    find_groups(project)
+    _prepare(project)
     for draft in project.drafts.values():
         _assemble(draft, images.get(draft.name, ""))
-    persistent_volumes = take_over(project)
-    shared_names = add_names(project)
-    add_waiting(project)
-    merge_groups(project, _in_start_order(project))
-    colocate(project)
+    persistent_volumes = take_over(project)  # it binds the claims that the mounts have added
+    shared_names = _connect(project)
+    # A workload's gate depends on the revisions of its dependencies, so those are built first. The order is computed
+    # again because `merge_groups` has rewritten `depends_on`. A guest has no workload: it runs in its host's pod.
     built: dict[str, Obj] = {}
     workloads = [build_workload(draft, built) for draft in _in_start_order(project) if not draft.host]
-    record_guests(workloads)
-    record_saved_paths(project, built)
-    record_images(project, workloads)
-    record_option(project, workloads)
+    _record(project, workloads, built)
     own_namespace = namespace_manifest(project)
-    add_presence(project, own_namespace)
-    record_editions(project, workloads)
+    add_presence(project, own_namespace)  # it adds its grants to the Namespace's labels
     manifests = [
         own_namespace,
         *record_manifests(project),
@@ -108,18 +110,45 @@ def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], 
     return manifests, workloads
 
 
+def _prepare(project: Project) -> None:
+    """Decide what `_assemble` reads, but cannot decide for one service alone."""
+    add_routers(project)  # first, because it may remove Traefik's own service
+    choose_storage(project)  # nested paths get the same storage, whichever services mount them
+    apply_images(project)  # an image's volumes and health check then count like those of the file
+    find_groups(project)  # a service that shares a pod is never a Job, and may borrow its host's network
+
+
 def _assemble(draft: Draft, built_image: str) -> None:
-    choose_kind(draft)
+    """Build one service's pod. A guest gets its own too, which `_connect` moves into its host's."""
+    choose_kind(draft)  # first, because it sets `is_one_off` and the initial `stops_first`
     add_metadata(draft)
     add_process(draft, built_image)
     add_security(draft)
     add_resources(draft)
     add_mounts(draft)
     add_networks(draft)
-    add_placement(draft)
+    add_placement(draft)  # the mounts decide whether it writes, and which node has its data
     # These depend on whether the steps above have set `stops_first`.
     add_readiness(draft)
     add_lifecycle(draft)
+
+
+def _connect(project: Project) -> list[Obj]:
+    """Finish the pods with what depends on all of them. Return the Services of names that several services share."""
+    shared_names = add_names(project)
+    add_waiting(project)  # it annotates the Services, including those that `add_names` has added
+    merge_groups(project, _in_start_order(project))  # it empties the guests' pods, and redirects their Services
+    colocate(project)  # a host's pod now has its guests' claims too
+    return shared_names
+
+
+def _record(project: Project, workloads: list[Obj], built: Mapping[str, Obj]) -> None:
+    """Add labels and annotations to the workloads' own metadata. No step here depends on another."""
+    record_guests(workloads)
+    record_saved_paths(project, built)
+    record_images(project, workloads)
+    record_option(project, workloads)
+    record_editions(project, workloads)
 
 
 def _in_start_order(project: Project) -> list[Draft]:

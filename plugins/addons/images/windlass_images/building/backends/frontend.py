@@ -7,116 +7,46 @@ The output has `source/`, with the files to add to the package's directory, `whe
     inputs    the files that the result depends on, or null for all
     roots     the directories from which the wheel's modules come
     failure   why there is no wheel
+
+The wheel is split because the package is installed in place: a file that the wheel only copies must keep coming from
+the source, so that an edit of it needs no new build. `readings` finds out which files the backend has used.
 """
 
 from __future__ import annotations
 
-import contextlib
 import importlib
+import importlib.util
 import json
 import os
 import re
 import shutil
-import struct
 import subprocess
 import sys
-import threading
 import traceback
 import zipfile
 from collections import Counter
 from pathlib import Path
-from types import FrameType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-IN_OPEN = 0x20
-IN_CLOSE = 0x18
-"""Without these events between them, inotify would merge two openings of a file."""
-IN_Q_OVERFLOW = 0x4000
-EVENT = struct.Struct("iIII")
-FILE_LIBRARIES = re.compile(r"(shutil|pathlib|zipfile)\b")
-COPYING_MODULES = re.compile(
-    r"(setuptools|distutils|wheel|hatchling|flit_core|poetry|pdm|mesonpy|scikit_build_core)\b.*(file_util|wheel|wheelfile|_pathutil)"
-)
+if TYPE_CHECKING:
+    from windlass_images.building.backends.readings import Readings
+
 LEFTOVERS = re.compile(r"(build|dist|target|\.[^/]+)/|(.*/)?(node_modules|__pycache__|[^/]+\.egg-info)/")
 
 
-class Readings:
-    """Finds the files that any process has opened more often than the backend has copied them.
+def start_readings(tops: list[str]) -> Readings:
+    """Start to record which files below these directories are opened.
 
-    A backend opens every module to pack it. That does not make the module an input, but any further use of the module
-    or of an intermediate copy does. An unknown way of copying counts as a use, which only costs time.
+    The image has no Windlass, so `readings.py` is loaded by its path. It stays out of `sys.path` and `sys.modules`,
+    where it could hide a module of the project with the same name.
     """
-
-    def __init__(self, tops: list[str]) -> None:
-        self.opened: Counter[str] = Counter()
-        self.is_complete = False
-        self._copied: Counter[str] = Counter()
-        self._directories: dict[int, str] = {}
-        self._lock = threading.Lock()
-        with contextlib.suppress(ImportError, OSError):
-            import ctypes  # noqa: PLC0415 - some images lack it
-
-            self._libc = ctypes.CDLL(None)
-            self._descriptor = self._libc.inotify_init1(os.O_CLOEXEC | os.O_NONBLOCK)
-            self.is_complete = True
-            for directory in [path for top in tops for path, _, _ in os.walk(top)]:
-                self._watch(directory)
-            os.listdir(tops[0])
-            self._drain()
-            if not self.opened:  # the file system reports nothing
-                self.is_complete = False
-            sys.addaudithook(self._audit)
-
-    def used(self) -> set[str]:
-        """Return the absolute paths so far."""
-        self._drain()
-        return set(self.opened - self._copied)
-
-    def is_copied_once(self, source: str) -> bool:
-        """Return whether a source file was opened for one copy only. A second one has another name."""
-        path = os.path.abspath(source)
-        return self.opened[path] == 1 and self._copied[path] == 1
-
-    def _watch(self, directory: str) -> None:
-        watch = self._libc.inotify_add_watch(self._descriptor, os.fsencode(directory), IN_OPEN | IN_CLOSE)
-        self._directories[watch] = directory
-        if watch < 0 and os.path.isdir(directory):
-            self.is_complete = False
-
-    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event in ("open", "os.scandir", "os.listdir"):
-            self._drain()  # the kernel's queue is short
-        # Only `os.open` has no mode. It would count a file twice when it is the opener of `open`.
-        if event != "open" or not arguments[1] or isinstance(arguments[0], int):
-            return
-        if is_copying(sys._getframe().f_back):  # noqa: SLF001 - it is documented
-            path = os.path.realpath(os.fsdecode(arguments[0]))
-            self._watch(os.path.dirname(path))
-            self._copied[path] += 1
-
-    def _drain(self) -> None:
-        with self._lock, contextlib.suppress(BlockingIOError):
-            while self.is_complete:
-                events = os.read(self._descriptor, 1 << 16)
-                offset = 0
-                while offset < len(events):
-                    watch, mask, _, size = EVENT.unpack_from(events, offset)
-                    offset += EVENT.size + size
-                    if mask & IN_Q_OVERFLOW:
-                        self.is_complete = False
-                    elif mask & IN_OPEN:
-                        name = os.fsdecode(events[offset - size : offset].rstrip(b"\0"))
-                        self.opened[os.path.join(self._directories[watch], name)] += 1
-
-
-def is_copying(frame: FrameType | None) -> bool:
-    """Return whether the code that opens a file is moving it towards the wheel."""
-    while frame and FILE_LIBRARIES.match(frame.f_globals.get("__name__", "")):
-        archive = frame.f_locals.get("self")
-        if isinstance(archive, zipfile.ZipFile) and str(archive.filename).endswith(".whl"):
-            return True
-        frame = frame.f_back
-    return bool(frame and COPYING_MODULES.fullmatch(frame.f_globals.get("__name__", "")))
+    spec = importlib.util.spec_from_file_location("readings", Path(__file__).with_name("readings.py"))
+    assert spec is not None
+    assert spec.loader is not None
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    readings: Readings = module.Readings(tops)
+    return readings
 
 
 def load_backend(request: dict[str, Any]) -> Any:
@@ -174,7 +104,7 @@ def build(request: dict[str, Any], output: Path, tops: list[str]) -> dict[str, A
     """Build the package in the working directory, and return the result."""
     before = source_files()
     directory = os.getcwd()
-    readings = Readings(tops)
+    readings = start_readings(tops)
     try:
         # Each hook expects a process of its own.
         subprocess.run([sys.executable, "-I", "-B", __file__, json.dumps(request), str(output)], check=True)  # noqa: S603
@@ -186,6 +116,7 @@ def build(request: dict[str, Any], output: Path, tops: list[str]) -> dict[str, A
     except (Exception, SystemExit) as error:  # noqa: BLE001 - a backend may raise anything
         answer = failure(error)
     os.chdir(directory)
+    # Take these now: the steps below open the sources too, which must not count as a use.
     used = readings.used()
     opened = {os.path.relpath(path) for path in readings.opened}
     copied_once = set(filter(readings.is_copied_once, opened))
@@ -194,7 +125,7 @@ def build(request: dict[str, Any], output: Path, tops: list[str]) -> dict[str, A
         return {**answer, "inputs": sorted(opened) if is_complete else None}
     after = source_files()
     unchanged = {path for path in after if before.get(path) == after[path]}
-    for path in after.keys() - unchanged:
+    for path in after.keys() - unchanged:  # what the backend has generated among the sources
         if not LEFTOVERS.match(path):
             (output / "source" / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, output / "source" / path)
@@ -202,6 +133,7 @@ def build(request: dict[str, Any], output: Path, tops: list[str]) -> dict[str, A
         roots = find_roots(wheel, list(before.keys() & after.keys()))
         copies = split_wheel(wheel, roots, unchanged, output)
     built.unlink()
+    # The backend may have used an intermediate copy, such as build/lib/NAME. Its path ends with the name in the wheel.
     endings = {path.split("/", depth)[-1] for path in used for depth in range(path.count("/") + 1)}
     only_copied = {source for source, name in copies.items() if name not in endings and source in copied_once}
     # A file that the result hides is an input even if nothing has read it, or an edit of it would have no effect.

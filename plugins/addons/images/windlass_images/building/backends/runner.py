@@ -28,9 +28,13 @@ from windlass_images.building.requirements import INDEX_LINE
 from windlass_images.building.running import OWN_DIRECTORY, Step
 from windlass_images.building.running.steps import APT, Steps, member_digest, names_digest
 from windlass_images.building.stack import Stack
-from windlass_images.image import Layer, digest_of
+from windlass_images.image import Layer
 
 PROGRAM = f"{OWN_DIRECTORY}/frontend.py"
+PROGRAM_FILES = ("frontend.py", "readings.py")
+PROGRAM_VERSION = "sha256:387dc707a1e70f137a1840df9db502a279f7f3c01a5b10247afee07f735eef00"
+"""Part of the cache key. Change it when those files would give another result, and only then: every user's backends run
+again, and may give new image digests. Any new text will do. This one is the key of 0.5.0, a digest of its program."""
 CONFIGURATION = ("pyproject.toml", "setup.py", "setup.cfg")
 DESCRIPTIONS = re.compile(r"(README|LICEN[CS]E|CHANGE(S|LOG))(\.(md|rst|txt))?")
 """Backends read these, and a `.dockerignore` often lists them."""
@@ -60,8 +64,7 @@ class Backend:
         code = await asyncio.to_thread(self._visible_code)
         variables = await asyncio.to_thread(version_variables, self.package.directory)
         configuration = [member_digest(code.get(f"{self.location}/{name}")) for name in CONFIGURATION]
-        # Any edit of frontend.py changes this key, so every user's backends run again and may give new image digests.
-        key = ["backend", digest_of(_program()), self.location, self.base.diff_ids, self.debian_packages, configuration]
+        key = ["backend", PROGRAM_VERSION, self.location, self.base.diff_ids, self.debian_packages, configuration]
         entry = None if self.steps.no_cache else self.steps.cache.load(key)
         is_valid = (
             entry and entry.facts["variables"] == variables and await asyncio.to_thread(self._applies, entry, code)
@@ -150,7 +153,7 @@ class Backend:
         ]
         title = f"running the build backend of {self.package.name or self.package.directory.name}"
         step = Step(title, [command], {**variables, "SOURCE_DATE_EPOCH": str(MTIME)}, OUTPUT, needs_root=False)
-        members: dict[str, Member] = {**code, PROGRAM: Generated(_program()), OUTPUT: Directory()}
+        members: dict[str, Member] = {**code, **_program(), OUTPUT: Directory()}
         outcome = await self.steps.run(
             step, lambda user: stack.with_layers(code=write_layer(members, self.steps.scratch, user))
         )
@@ -196,8 +199,10 @@ class Backend:
         return stack.with_layers(**entry.layers)
 
 
-def _program() -> bytes:
-    return Path(__file__).with_name("frontend.py").read_bytes()
+def _program() -> dict[str, Generated]:
+    """Return the files of `frontend` by their paths in the container."""
+    directory = Path(__file__).parent
+    return {f"{OWN_DIRECTORY}/{name}": Generated((directory / name).read_bytes()) for name in PROGRAM_FILES}
 
 
 def _possible_sources(code: Mapping[str, Member]) -> set[str]:

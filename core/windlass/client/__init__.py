@@ -1,5 +1,16 @@
 """The asyncio client for the Kubernetes API, used by controllers, the scheduler, agents and plugins.
 
+Each layer builds on the one before it:
+
+1. A `Transport` moves bytes, over HTTPS or into an API server in the same process. So a test runs the same client as a
+   cluster does.
+2. A `Client` has the verbs, on plain dictionaries. It raises each error response as a subclass of `ApiError`. After a
+   `RequestTimeoutError`, a write may still have taken effect.
+3. An `Informer` keeps a local copy of a collection, with one list and a watch. The copy can be behind the server, even
+   behind the caller's own writes. Its objects are shared, so never change them.
+4. A `WorkQueue` has the keys of objects that need attention, each at most once. A controller reads the current state of
+   a key instead of handling each event, so a missed event or a restart loses nothing.
+
 Each name is imported on first use, so that a command that only reads a kubeconfig imports neither aiohttp nor logging.
 """
 

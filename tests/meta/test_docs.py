@@ -27,7 +27,8 @@ from windlass_scheduler.framework.profiles import load_frameworks
 
 ROOT = Path(__file__).parents[2]
 MANUAL = [ROOT / "README.md", ROOT / "docs/index.md", *sorted(ROOT.glob("docs/*/*.md"))]
-PAGES = sorted({*MANUAL, *ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glob("examples/**/README.md")})
+OTHER_PAGES = ("*.md", "bench/*.md", "examples/**/README.md", "tests/*/README.md", "tests/reference/*/README.md")
+PAGES = sorted({*MANUAL, *(page for pattern in OTHER_PAGES for page in ROOT.glob(pattern))})
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 HERE_DOCUMENT = re.compile(r"<<-? ?'?(\w+)'?[^\n]*\n(.*?)^\1$", re.MULTILINE | re.DOTALL)
 IS_MANIFEST = re.compile(r"^apiVersion:", re.MULTILINE)

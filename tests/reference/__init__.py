@@ -1,1 +1,1 @@
-"""Compares Windlass with a real kube-apiserver. See "Comparing with Kubernetes" in CONTRIBUTING.md."""
+"""Compares Windlass with a real kube-apiserver. README.md describes the commands."""

@@ -1,1 +1,1 @@
-"""The same pods on a real kubelet and on Windlass. CONTRIBUTING.md describes the commands, `scenarios.py` the data."""
+"""The same pods on a real kubelet and on Windlass. README.md describes the commands, `scenarios.py` the data."""

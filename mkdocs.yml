@@ -93,6 +93,8 @@ nav:
       - reference/plugin_hooks.md
       - reference/plugin_types.md
       - reference/supporting_names.md
+      - reference/backups.md
+      - reference/earlier_releases.md
       - reference/compatibility.md
       - reference/benchmarks.md
       - reference/architecture.md

@@ -5,6 +5,7 @@ from windlass.version import __version__
 
 PARTS = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1:]
 RELEASES = dict(part.split("\n", 1) for part in PARTS)
+BREAKING = ("### Breaking changes", "### Changes that scripts can see")
 
 
 def test_the_current_version_comes_first():
@@ -12,7 +13,7 @@ def test_the_current_version_comes_first():
 
 
 def test_a_release_with_breaking_changes_links_its_upgrade_steps():
-    breaking = [release for release, text in RELEASES.items() if "### Breaking changes" in text]
+    breaking = [release for release, text in RELEASES.items() if any(heading in text for heading in BREAKING)]
     assert breaking
     for release in breaking:
-        assert "(docs/operate/upgrading.md#after-an-upgrade-from-" in RELEASES[release], release
+        assert ".md#after-an-upgrade-from-" in RELEASES[release], release

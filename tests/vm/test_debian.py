@@ -20,7 +20,9 @@ CHECKS = [
     for path in sorted(HERE.glob(f"{job}[-_]job.*"))  # `check NAME` in the shell, `check(NAME, ...)` in Python
     for name in re.findall(r"^ *(?:yield )?check[ (](?:\w+\.)?(\w+)", path.read_text(), re.MULTILINE)
 ]
-HAS_KVM = os.access("/dev/kvm", os.W_OK) and not os.environ.get("WINDLASS_VM_EMULATE")
+HAS_VIRTUALIZATION = bool(re.search(r"\b(vmx|svm)\b", Path("/proc/cpuinfo").read_text()))
+"""Without it, a /dev/kvm is paravirtual, and Debian's kernel hangs on it with no output."""
+HAS_KVM = HAS_VIRTUALIZATION and os.access("/dev/kvm", os.W_OK) and not os.environ.get("WINDLASS_VM_EMULATE")
 EMULATION = [
     # With a thread per CPU, one can execute code that the other is patching, and the kernel panics with `Oops: int3`.
     *("-accel", "tcg,thread=single"),

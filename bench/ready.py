@@ -57,11 +57,10 @@ def ready(name: str, stores: list[str]) -> None:
 
 
 def main() -> None:
-    """Measure over SQLite, and where there is Java over a ZooKeeper of one server."""
+    """Measure over SQLite, and over a ZooKeeper of one server."""
     ready("sqlite", ["sqlite"] * ROUNDS)
     if shutil.which("java") is None:
-        print("no Java on this machine: nothing over ZooKeeper")
-        return
+        raise SystemExit("cannot measure zookeeper: needs a Java runtime")
     with tempfile.TemporaryDirectory(prefix="zookeeper-bench-") as name:
         ensemble = Ensemble(Path(name), 1)
         ensemble.start()

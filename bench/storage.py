@@ -92,6 +92,7 @@ def through_rclone(protocol, root, share, by_hand):
 
 RCLONE_KINDS = ("webdav", "sftp")
 SERVICES = {"directory": directory, **{kind: partial(through_rclone, kind) for kind in RCLONE_KINDS}, "nfs": nfs}
+DEFAULT_KINDS = ("directory", *RCLONE_KINDS)
 
 
 def lacking(kind):
@@ -236,17 +237,20 @@ def run(kind, root, options):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--kinds", nargs="+", choices=SERVICES, help="default: all that the kernel supports")
+    parser.add_argument(
+        "--kinds",
+        nargs="+",
+        choices=SERVICES,
+        default=DEFAULT_KINDS,
+        help="default: all but nfs, which few kernels have",
+    )
     parser.add_argument("--claims", nargs="*", type=int, default=[10, 100])
     parser.add_argument("--mebibytes", type=int, default=64, help="the size of the large file")
     options = parser.parse_args()
     if not can(Ability.NODE):
         raise SystemExit("skipped: needs a node's privileges")
-    for kind in options.kinds or SERVICES:
+    for kind in options.kinds:
         reason = lacking(kind)
-        if reason and kind == "nfs" and not options.kinds:
-            print(f"{kind}: skipped: {reason}")
-            continue
         if reason:
             raise SystemExit(f"cannot measure {kind}: {reason}")
         with private_network(), tempfile.TemporaryDirectory() as top:

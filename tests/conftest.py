@@ -20,7 +20,7 @@ pytest.register_assert_rewrite("tests.support")
 
 from tests import levels  # noqa: E402 - after tests.support is registered
 from tests.support.machine_state import neutral_settings  # noqa: E402
-from tests.support.needs import KERNEL, NEEDS, lacks_for, lacks_pidfd, lacks_private_network  # noqa: E402
+from tests.support.needs import KERNEL, NEEDS, lacks_for, lacks_pidfd, lacks_private_network, unavailable  # noqa: E402
 from tests.support.preloading import fork_server  # noqa: E402
 from tests.support.sizes import examples  # noqa: E402
 
@@ -200,18 +200,20 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Skip a test that needs what the machine lacks. With CI=true, a missing privilege or package is a failure."""
+    """Skip a test that needs what the machine lacks. With CI=true, that is a failure."""
     markers = {marker.name for marker in item.iter_markers()}
     for marker in sorted(markers & KERNEL.keys()):
         reason = KERNEL[marker]()
         if reason:
-            pytest.skip(f"{marker}: {reason}")
+            unavailable(f"{marker}: {reason}")
     for marker in sorted(markers & NEEDS.keys()):
         reason = lacks_for(marker)
-        if reason and os.environ.get("CI") == "true":
-            pytest.fail(f"{marker}: {reason}. With CI=true nothing is skipped; CI=false allows it", pytrace=False)
         if reason:
-            pytest.skip(f"{marker}: {reason}")
+            unavailable(f"{marker}: {reason}")
+    for mark in item.iter_markers("unavailable"):
+        is_missing, reason = mark.args
+        if is_missing:
+            unavailable(reason)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -220,7 +222,7 @@ def supervised_processes() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if reason := lacks_pidfd():
             for module in ("windlass.cli.local.processes.table", "windlass_cluster.commands.up"):
-                patch.setattr(f"{module}.check_python", lambda: pytest.skip(f"pidfd: {reason}"))
+                patch.setattr(f"{module}.check_python", lambda: unavailable(f"pidfd: {reason}"))
         yield
 
 

@@ -42,7 +42,7 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
           cache: pip
-      - run: make test-fast PYTHON=python
+      - run: CI=false make test-fast PYTHON=python # this job lacks privileges, so some tests are skipped
 
   nightly:
     name: quick and long tests

@@ -18,14 +18,15 @@ import pytest
 
 from tests.support.cluster import Cluster
 from tests.support.executor_cluster import worker_base
+from tests.support.needs import not_applicable, not_applicable_if, unavailable
 from windlass.testing.ports import free_port
 from windlass_run.executor import Executor, WorkerLostError
 
 pytestmark = [pytest.mark.root, pytest.mark.busybox]
-suite = pytest.importorskip(
-    "test.test_concurrent_futures",
-    reason="this Python lacks its test suite; on Debian, install libpython3.11-testsuite",
-)
+try:
+    suite = importlib.import_module("test.test_concurrent_futures")
+except ModuleNotFoundError:
+    unavailable("this Python lacks its test suite; on Debian, install libpython3.11-testsuite")
 SUITES = (
     "ProcessPoolExecutorTest",  # includes ExecutorTest
     "ProcessPoolShutdownTest",  # includes ExecutorShutdownTest
@@ -72,7 +73,7 @@ def cases():
     reasons = {name: reason for reason, names in NOT_APPLICABLE.items() for name in names.split()}
     for mixin in SUITES:
         for name in unittest.TestLoader().getTestCaseNames(find(mixin)):
-            marks = [pytest.mark.skip(reason=f"does not apply: {reasons[name]}")] if name in reasons else []
+            marks = not_applicable_if(name in reasons, reasons.get(name, ""))
             yield pytest.param(mixin, name, marks=marks, id=f"{mixin}.{name}")
 
 
@@ -132,4 +133,4 @@ def test_cpython(contract, monkeypatch, mixin, name):
     result = type(mixin, tuple(bases), own)(name).run()
     assert result.wasSuccessful(), "".join(text for _, text in result.errors + result.failures)
     if result.skipped:
-        pytest.skip(result.skipped[0][1])
+        not_applicable(result.skipped[0][1])

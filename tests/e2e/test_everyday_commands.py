@@ -19,6 +19,7 @@ import yaml
 from tests.support.cluster import COMMAND_TIMEOUT
 from tests.support.containers import RUN
 from tests.support.manual import Shell, sections
+from tests.support.needs import unavailable
 from tests.support.pods import pod_manifest
 from tests.support.terminal import run_in_terminal
 from windlass.testing.ports import free_port
@@ -210,7 +211,7 @@ def as_nobody():
         run("version")
     except (PermissionError, AssertionError):
         shutil.rmtree(home)
-        pytest.skip("other users cannot read this installation")
+        unavailable("other users cannot read this installation")
     yield run
     run("down", "--purge", "--grace", "1", check=False)
     shutil.rmtree(home)

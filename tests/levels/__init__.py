@@ -3,6 +3,7 @@
 - A test in `tests/unit` or `tests/meta` is quick, unless it is marked `long` or `costly.txt` lists it.
 - Any other test is long, unless `quick.txt` lists it.
 - A test that is marked `release`, or that `release.txt` lists, is left to the release.
+- A test that is marked `nfs` has the level `vm`: few kernels have NFS, so `make test-vm` runs it in a virtual machine.
 
 An entry of a list is the ID of a file, a class, a function or one case, in which `*` stands for any text.
 """
@@ -50,6 +51,8 @@ def is_listed(name, test_id):
 
 def level_of(test_id, markers, programs):
     """`markers` are the names of the test's markers, and `programs` those of them that need a package."""
+    if "nfs" in markers:
+        return "vm"
     if "release" in markers or is_listed("release", test_id):
         return "release"
     if "long" in markers or not programs <= QUICK_PROGRAMS:

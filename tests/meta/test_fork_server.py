@@ -8,10 +8,12 @@ import sys
 
 import pytest
 
+from tests.support.needs import not_applicable_if
+
 pytestmark = [
     pytest.mark.long,
     pytest.mark.pidfd,
-    pytest.mark.skipif(os.environ.get("WINDLASS_FORK_SERVER") == "0", reason="the fork server is turned off"),
+    not_applicable_if(os.environ.get("WINDLASS_FORK_SERVER") == "0", "the fork server is turned off"),
 ]
 PLUGIN = """
 import json, os, signal, socket, sys

@@ -18,6 +18,7 @@ from tests.support.repository import ROOT
         ("tests/unit/test_new.py::test_a", {"long"}, "long"),
         ("tests/e2e/test_new.py::test_a", set(), "long"),
         ("tests/e2e/test_new.py::test_a", {"long", "release"}, "release"),
+        ("tests/conformance/test_new.py::test_a", {"root", "nfs"}, "vm"),
         (levels.entries("quick")[0], set(), "quick"),
         (levels.entries("costly")[0], set(), "long"),
         (levels.entries("release")[0], set(), "release"),

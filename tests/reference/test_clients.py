@@ -11,6 +11,7 @@ import pytest
 
 from tests.e2e.test_default_cluster import machine, run  # noqa: F401 - the fixture
 from tests.reference.upgrade import programs
+from tests.support.needs import unavailable_if
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox, pytest.mark.kubectl]
@@ -36,7 +37,7 @@ def load_image(cluster, name, program):
     layer.unlink()
 
 
-@pytest.mark.skipif(not TRAEFIK, reason="no traefik on the PATH: install it, or set TRAEFIK")
+@unavailable_if(not TRAEFIK, "no traefik on the PATH: install it, or set TRAEFIK")
 def test_traefik_routes_an_ingress(cluster):
     load_image(cluster, "traefik:local", TRAEFIK)
     applied = cluster.windlass("apply", "-f", MANIFESTS / "traefik.yaml", "--wait", check=False)

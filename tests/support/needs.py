@@ -1,9 +1,16 @@
-"""What a test can need from the machine. Each function returns the reason for a skip, or '' if nothing is missing."""
+"""What a test can need from the machine, and the only ways to skip a test.
+
+A test that the machine cannot run is *unavailable*: it is skipped, and with CI=true it fails. A case that no machine's
+set-up could make meaningful is *not applicable*, and is skipped in CI too. Prefer not to collect such a case.
+
+Each `lacks` function returns what is missing, or '' if nothing is.
+"""
 
 import os
 import shutil
 from collections.abc import Callable
 from pathlib import Path
+from typing import NoReturn
 
 import pytest
 
@@ -13,6 +20,30 @@ from windlass.testing.dockerd import busybox_path
 
 PRIVILEGED_MARKERS = ("root", "docker", "containerd", "cni", "wireguard", "apt", "debootstrap", "sshd", "systemd")
 """Their tests need all the privileges of a node."""
+IS_CI = os.environ.get("CI") == "true"
+NOT_APPLICABLE = "does not apply"
+
+
+def unavailable(reason: str) -> NoReturn:
+    """End a test that this machine cannot run."""
+    if IS_CI:
+        pytest.fail(f"{reason}. With CI=true nothing is skipped; CI=false allows it", pytrace=False)
+    pytest.skip(reason, allow_module_level=True)
+
+
+def unavailable_if(condition: bool, reason: str) -> pytest.MarkDecorator:
+    """Mark a test that needs something for which there is no marker."""
+    return pytest.mark.unavailable(condition, reason)
+
+
+def not_applicable(reason: str) -> NoReturn:
+    """End a test that has nothing to check, by design."""
+    pytest.skip(f"{NOT_APPLICABLE}: {reason}")
+
+
+def not_applicable_if(condition: bool, reason: str) -> pytest.MarkDecorator:
+    """Mark a test that has nothing to check, by design."""
+    return pytest.mark.skipif(condition, reason=f"{NOT_APPLICABLE}: {reason}")
 
 
 def lacks(abilities: Ability) -> str:
@@ -23,7 +54,7 @@ def lacks(abilities: Ability) -> str:
 def needs(abilities: Ability) -> pytest.MarkDecorator:
     """Mark a test that needs fewer privileges than the marker `root` stands for."""
     reason = lacks(abilities)
-    return pytest.mark.skipif(bool(reason), reason=reason)
+    return unavailable_if(bool(reason), reason)
 
 
 def lacks_root() -> str:
@@ -171,4 +202,4 @@ KERNEL: dict[str, Callable[[], str]] = {
     "nfs": _lacks_nfs,
     "pidfd": lacks_pidfd,
 }
-"""What no package brings to a machine: skipped with the reason in CI as well."""
+"""What no package brings to a machine, by marker."""

@@ -13,6 +13,7 @@ from aiohttp import web
 from tests.e2e.debian import machine as debian
 from tests.support import cdi
 from tests.support.manual import opening, steps_of
+from tests.support.needs import unavailable
 from tests.support.registries import BASIC, PASSWORD, USER, error, fake_registry
 from tests.support.repository import ROOT
 from tests.support.runnable_python import runnable_base
@@ -41,7 +42,7 @@ FETCH_SHOP = "curl -sS --max-time 5 http://127.0.0.1:8080/"
 def machine(tmp_path_factory, outside):
     mirror = debian.debian_mirror()
     if not mirror:
-        pytest.skip("apt has no mirror of Debian: set DEBIAN_MIRROR, and install debian-archive-keyring")
+        unavailable("apt has no mirror of Debian: set DEBIAN_MIRROR, and install debian-archive-keyring")
     root = tmp_path_factory.mktemp("debian") / "root"
     debian.unpack_debian(root, mirror, outside)
     debian.install_windlass(root, outside)

@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.containers import RUN
+from tests.support.needs import unavailable_if
 from tests.support.pods import pod_manifest
 from windlass.testing.dockerd import busybox_layer
 
 GETENT = shutil.which("getent")
 NSS = ("libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2")
-pytestmark = [pytest.mark.docker, pytest.mark.skipif(GETENT is None, reason="needs getent")]
+pytestmark = [pytest.mark.docker, unavailable_if(GETENT is None, "needs getent")]
 
 
 def _libraries():

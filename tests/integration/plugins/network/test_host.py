@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 import pytest
 
+from tests.support.needs import unavailable
 from windlass.errors import NetworkDriverError
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
 from windlass.plugin.interfaces.policy import PolicyState
@@ -136,7 +137,7 @@ async def lab(tmp_path):
 
 def drop_by_default(namespace, backend):
     if not find_tool(f"iptables-{backend}"):
-        pytest.skip(f"needs iptables-{backend}")
+        unavailable(f"needs iptables-{backend}")
     for command in (f"iptables-{backend}", f"ip6tables-{backend}"):
         sh(
             namespace,

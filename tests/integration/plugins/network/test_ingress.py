@@ -184,9 +184,10 @@ def test_old_workers_keep_long_connections_up_to_a_limit(served, monkeypatch):
             assert echoes(newer)
 
 
+@pytest.mark.nginx_lua
+@pytest.mark.parametrize("running", [True], ids=["lua"], indirect=True)
 def test_an_old_worker_sends_a_late_request_to_the_current_endpoints(served, pods, monkeypatch):
-    if not served.nginx.lua_modules:
-        pytest.skip("without Lua, a worker knows only the endpoints that it started with")
+    """Without Lua, a worker knows only the endpoints that it started with."""
     monkeypatch.setattr(nginx, "DRAIN_SECONDS", 0)
     served.apply(cluster(ingress()))
     with closing(served.connect(URL).sock) as upload:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from pyroute2 import IPRoute
 
+from tests.support.needs import unavailable_if
 from tests.support.waiting import wait_until
 from windlass.testing.netns import private_network
 from windlass_hostlib.encryption import REPORT, Report, Setting, Stage
@@ -121,7 +122,7 @@ def state_of(networkd, link):
     return state.read_text() if state.exists() else ""
 
 
-@pytest.mark.skipif(not Path(NETWORKD).exists(), reason="needs systemd-networkd")
+@unavailable_if(not Path(NETWORKD).exists(), "needs systemd-networkd")
 def test_the_rules_and_routes_survive_a_start_of_networkd(netlink):
     routing.sync_rules(netlink, RULES)
     before = ip("rule")

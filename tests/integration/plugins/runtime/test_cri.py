@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.containerd import running_containerd, started_driver
+from tests.support.needs import not_applicable
 from tests.support.registries import BASIC, MANIFEST, PASSWORD, USER, error, fake_registry
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from tests.support.waiting import eventually
@@ -142,7 +143,7 @@ async def test_a_failed_run_leaves_nothing(driver):
 
 async def test_a_restriction_that_containerd_would_ignore_is_rejected(driver, tmp_path):
     if not (await driver.status()).version.lstrip("v").startswith("1."):
-        pytest.skip("containerd 2 enforces both")
+        not_applicable("containerd 2 enforces both")
     sandbox_id = await driver.run_pod_sandbox(pods.sandbox())
     mount = Mount(str(tmp_path), "/data", readonly=True, recursive_readonly=True)
     for config in (pods.container(strict_groups=True), pods.container(mounts=[mount])):

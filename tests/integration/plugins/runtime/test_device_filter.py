@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.needs import unavailable_if
 from windlass_runtime.linux.device_filter import confine
 
 UNIFIED = next(
@@ -19,7 +20,7 @@ UNIFIED = next(
 
 
 @pytest.mark.root
-@pytest.mark.skipif(UNIFIED is None, reason="needs cgroup version 2")
+@unavailable_if(UNIFIED is None, "needs cgroup version 2")
 def test_the_kernel_takes_it_and_obeys():
     group = UNIFIED / f"windlass-test-{os.getpid()}"
     group.mkdir()

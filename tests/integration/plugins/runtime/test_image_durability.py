@@ -9,6 +9,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from tests.support.needs import unavailable
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from windlass_runtime.linux import syscalls
 from windlass_runtime.process.images import store as stores
@@ -22,7 +23,7 @@ IMAGE = Saved([layer(entry(f"f{number}", b"content")) for number in range(3)])
 @contextmanager
 def mounted(disk, directory):
     if subprocess.run(["mount", "-o", "loop", disk, directory], check=False).returncode:
-        pytest.skip("this machine has no loop device")
+        unavailable("this machine has no loop device")
     try:
         yield
     finally:

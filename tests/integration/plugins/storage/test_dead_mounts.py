@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = [pytest.mark.root, pytest.mark.skipif(not Path("/dev/fuse").exists(), reason="needs FUSE")]
+from tests.support.needs import unavailable_if
+
+pytestmark = [pytest.mark.root, unavailable_if(not Path("/dev/fuse").exists(), "needs FUSE")]
 UNPUBLISH = """
 import asyncio, os, sys
 from windlass.plugin.hostfs import mounts

@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from tests.support.needs import unavailable_if
 from tests.support.privileges import simulate_root, simulate_user
 from windlass.plugin.hostfs import privileges
 from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
@@ -43,7 +44,7 @@ def test_read_only_sysctls_suffice_if_they_are_already_set(monkeypatch, tmp_path
     assert can(Ability.FORWARDING) is expected
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
+@unavailable_if(sys.platform != "linux", "needs Linux")
 def test_a_machine_that_can_run_the_privileged_tests_does_not_skip_them():
     """Without a marker, because the markers depend on the result."""
     script = "mount -t tmpfs none /tmp && echo 1 >/proc/sys/net/ipv4/ip_forward"

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.needs import unavailable
 from windlass.errors import BackupError
 from windlass.plugin.hostfs import trees
 from windlass_backups.copying import content, program, timestamps
@@ -233,7 +234,7 @@ def wait_for_next_tick(volume):
 
 def test_only_changed_files_are_read_in_the_pause_even_if_changed_through_a_mapping(volume, monkeypatch):
     if not timestamps.has_reliable_times(str(volume)):
-        pytest.skip("the temporary directory is not on ext4, XFS or Btrfs")
+        unavailable("the temporary directory is not on ext4, XFS or Btrfs")
     monkeypatch.setattr(timestamps, "TICK_NANOSECONDS", 0)
     (volume / "idle").write_bytes(b"idle")
     (volume / "mapped").write_bytes(b"before")

@@ -4,9 +4,10 @@ import tempfile
 
 import pytest
 
+from tests.support.needs import unavailable_if
 from windlass_run.streams.inputs import Input
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs tee(2)")
+pytestmark = unavailable_if(sys.platform != "linux", "needs tee(2)")
 
 
 @pytest.fixture

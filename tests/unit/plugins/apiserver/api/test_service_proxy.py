@@ -5,6 +5,7 @@ import asyncio
 import aiohttp.web
 import pytest
 
+from tests.support.needs import unavailable
 from windlass.api.config import ApiConfig, store_authorities
 from windlass.apiserver.advertised_address import advertised_address
 from windlass.errors import UnavailableError
@@ -25,7 +26,7 @@ async def backend():
     """Answer with the method, the path and the body, at an address as a pod has one."""
     address = advertised_address("0.0.0.0")
     if not address:
-        pytest.skip("this machine has no address but loopback")
+        unavailable("this machine has no address but loopback")
 
     async def answer(request):
         if request.path == "/half":

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.needs import unavailable
 from tests.support.python_images import PROJECT, SITE_PACKAGES, uv, write_files
 from windlass_images.building.errors import BuildError
 
@@ -60,7 +61,7 @@ def digest(wheels):
 @pytest.mark.parametrize("lock", ["poetry.lock", "pdm.lock", "Pipfile.lock"])
 async def test_a_tools_own_exporter_decides_the_versions(build, project, digest, monkeypatch, lock):
     if not EXPORTERS.is_dir():
-        pytest.skip("needs the exporters that `make setup-long` downloads")
+        unavailable("needs the exporters that `make setup-long` downloads")
     monkeypatch.setenv("UV_FIND_LINKS", str(EXPORTERS))
     monkeypatch.setenv("PATH", os.defpath)
     files = lock_files(lock, digest)

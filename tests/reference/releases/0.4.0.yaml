@@ -38,7 +38,6 @@ variables: {SSL_CERT_FILE: /dev/null}
 moved:
   windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
   windlass_notify.courier: windlass_notify.target_worker
-  WHOLE_COMMANDS: COMMANDS_OUTSIDE_CORE
   Courier: TargetWorker
   find_rival: find_blocking_ingress
   windlass_compose.survey: windlass_compose.facts
@@ -143,3 +142,9 @@ differences:
     tests:
       unit/plugins/cli/commands/test_logs.py::test_new_pod_is_read_whole_including_a_run_that_was_not_seen:
         "second run"
+  - class: the test uses a private name
+    reason: >-
+      It reads core's list of the other plugins' commands. Core alone now gives its advice for every unknown command.
+    tests:
+      unit/core/cli/test_control_plane_commands.py::test_core_knows_every_command_of_the_whole:
+        "has no attribute"

@@ -36,3 +36,10 @@ suites:
     - integration/hostagent/node/test_backup_crashes.py
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
+differences:
+  - class: the test uses a private name
+    reason: >-
+      It reads core's list of the other plugins' commands. Core alone now gives its advice for every unknown command.
+    tests:
+      unit/core/cli/test_control_plane_commands.py::test_core_knows_every_command_of_the_whole:
+        "has no attribute"

@@ -8,9 +8,9 @@ import falcon.asgi
 from windlass.api.http.paths import PAGE_NOT_FOUND
 from windlass.api.http.request import ApiRequest
 from windlass.api.store_status import StoreStatus
-from windlass.auth.chain import ADMIN_GROUP
 from windlass.errors import NotFoundError, WindlassError
 from windlass.logs import get_logger
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass.store.cache.watchcache import WatchCache
 
 Check = Callable[[], Awaitable[None]]

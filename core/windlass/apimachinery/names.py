@@ -1,6 +1,10 @@
-"""Validate DNS labels, qualified names, label values and port names, with Kubernetes' messages.
+"""The well-known names, and validators of DNS labels, qualified names, label values and port names.
 
-Each validator returns a list of messages, which is empty for valid input. All are pure and run in linear time.
+Two parts of Windlass must agree on each well-known name, because it decides access or what happens to data.
+Certificates and stored objects contain them, so a value never changes. The identities that plugins need are public, in
+`windlass.plugin.interfaces.authn`.
+
+Each validator returns a list of Kubernetes' messages, empty for valid input. All are pure and run in linear time.
 """
 
 import ipaddress
@@ -9,6 +13,51 @@ from functools import lru_cache
 
 from windlass.caches import transient
 
+# Users and groups
+API_SERVER_USER = "system:apiserver"
+MANAGER_USER = "system:kube-controller-manager"
+ACCOUNTS_GROUP = "system:serviceaccounts"
+"""The group of all service accounts. That of one namespace's accounts adds `:NAMESPACE`."""
+
+# Service accounts' Secrets and ConfigMaps
+ACCOUNT_TOKEN_TYPE = "kubernetes.io/service-account-token"  # noqa: S105 - the type of a Secret
+ACCOUNT_NAME_ANNOTATION = "kubernetes.io/service-account.name"
+ACCOUNT_UID_ANNOTATION = "kubernetes.io/service-account.uid"
+LEGACY_ISSUER = "kubernetes/serviceaccount"
+"""The issuer of the tokens in such Secrets. They have neither an audience nor an expiry.
+
+A TokenRequest with this as its audience returns a token that is valid for as long as the Secret contains it.
+"""
+ROOT_CA = "kube-root-ca.crt"
+"""The ConfigMap in every namespace that has the cluster's CA."""
+
+# Nodes
+NODE_LEASE_NAMESPACE = "kube-node-lease"
+CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
+OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
+"""The taint with which an operator confirms that a node is powered off."""
+
+# Annotations of pods and Services
+MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
+APPARMOR_PREFIX = "container.apparmor.security.beta.kubernetes.io/"
+HOST_ADDRESS = "windlass.dev/host-address"
+"""Serves a Service's ports on this address of the nodes, like a `hostPort` with this `hostIP`."""
+HOST_DEVICES = "windlass.dev/host-devices"
+SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
+
+# Volumes
+HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
+"""The built-in provisioner of plain directories."""
+IS_DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
+IS_DEFAULT_CLASS_BETA = "storageclass.beta.kubernetes.io/is-default-class"
+RETAINED = "windlass.dev/retained"
+
+# The labels of Compose projects that network policies, pruning and Docker's volumes depend on
+COMPOSE_PROJECT_LABEL = "compose.windlass.dev/project"
+"""Also on a NetworkPolicy that was generated for the project."""
+COMPOSE_VOLUME_LABEL = "compose.windlass.dev/volume"
+
+# The syntax of names
 DNS1123_LABEL_MAX = 63
 DNS1123_SUBDOMAIN_MAX = 253
 QUALIFIED_NAME_MAX = 63

@@ -12,8 +12,9 @@ from windlass.api.config import ApiConfig
 from windlass.api.filters.auth import Authentication, Authorization
 from windlass.api.http.app import ApiApp
 from windlass.api.resources.endpoints import Endpoints
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.clock import Clock
-from windlass.plugin.interfaces.authn import Attributes, ObjectReader
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, Attributes, ObjectReader
 from windlass.plugin.loading.manager import PluginManager
 from windlass.registry.backend import Backend
 from windlass.registry.registries import Registries
@@ -82,4 +83,4 @@ def _own_backend(server: Server) -> Backend:
 def _loopback_client(server: Server) -> "Client":
     from windlass.client import Client, InProcessTransport  # noqa: PLC0415 - only if a plugin takes a client
 
-    return Client(InProcessTransport(server.app, user="system:apiserver", groups=("system:masters",)))
+    return Client(InProcessTransport(server.app, user=API_SERVER_USER, groups=(ADMIN_GROUP,)))

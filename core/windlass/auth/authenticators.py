@@ -6,13 +6,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass.auth.revocation import NODE_PREFIX, Lookup, check_certificate
+from windlass.auth.revocation import Lookup, check_certificate
 from windlass.auth.token_file import read_token_file
 from windlass.errors import UnauthorizedError
-from windlass.plugin.interfaces.authn import Credentials, UserInfo
+from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, NODE_PREFIX, Credentials, UserInfo
 
 MAX_TOKEN_BYTES = 16 * 1024
-AUTHENTICATED = "system:authenticated"
 UID_ATTRIBUTE = "1.3.6.1.4.1.57683.2"
 """The attribute that Kubernetes has registered for a user's UID in a certificate's subject."""
 
@@ -63,7 +62,7 @@ def _user_of(subject: Sequence[Sequence[tuple[str, str]]]) -> UserInfo:
         raise UnauthorizedError(
             f"the client certificate's subject must have at most one UID ({UID_ATTRIBUTE}), not empty"
         )
-    return UserInfo(name, (*groups, AUTHENTICATED), uids[0] if uids else "")
+    return UserInfo(name, (*groups, AUTHENTICATED_GROUP), uids[0] if uids else "")
 
 
 class TokenFileAuthenticator:

@@ -1,7 +1,6 @@
 """The authorizers that need no roles: for administrators, and for health checks."""
 
-from windlass.auth.chain import ADMIN_GROUP
-from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, Attributes, Decision, ObjectReader, Rules, UserInfo
 
 HEALTH_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
 NO_OPINION = Decision(None)

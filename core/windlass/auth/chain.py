@@ -4,6 +4,9 @@ from collections.abc import Callable, Sequence
 
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.authn import (
+    ADMIN_GROUP,
+    NODE_GROUP,
+    NODE_PREFIX,
     Attributes,
     Authorizer,
     Decision,
@@ -13,8 +16,6 @@ from windlass.plugin.interfaces.authn import (
     UserInfo,
 )
 
-ADMIN_GROUP = "system:masters"
-ACCOUNT_PREFIX = "system:serviceaccount:"
 MACHINES_GROUP = "cluster.windlass.dev"
 """Its objects run code as root on every machine, so no authorizer is asked about writes, and no role can grant them."""
 _READS = ("get", "list", "watch")
@@ -93,9 +94,9 @@ class AuthorizerChain:
 def _operates_machines(attributes: Attributes) -> bool:
     """Return whether the user is an administrator, or a node that reads what it installs or writes its own report."""
     user = attributes.user
-    is_node = "system:nodes" in user.groups and user.name.startswith("system:node:") and not attributes.subresource
+    is_node = NODE_GROUP in user.groups and user.name.startswith(NODE_PREFIX) and not attributes.subresource
     verbs_of_node = {"machinerollouts": _READS, "filechunks": ("get",)}
-    if attributes.name and user.name == f"system:node:{attributes.name}":
+    if attributes.name and user.name == f"{NODE_PREFIX}{attributes.name}":
         verbs_of_node[_REPORTS] = ("get", "create", "update")
     return ADMIN_GROUP in user.groups or (is_node and attributes.verb in verbs_of_node.get(attributes.resource, ()))
 

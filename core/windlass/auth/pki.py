@@ -26,6 +26,7 @@ from windlass.certificates import BACKDATE, LIFETIME_SECONDS, LONG_BACKDATE, Val
 from windlass.clock import Clock, SystemClock
 from windlass.errors import ConfigError
 from windlass.files import make_directories
+from windlass.plugin.interfaces.authn import NODE_GROUP, NODE_PREFIX
 
 CA_NAME = "windlass-ca"
 """The common name of a generated CA. One that replaces another has a suffix."""
@@ -126,7 +127,7 @@ class CertificateAuthority:
         self, name: str, addresses: Sequence[str], key: ec.EllipticCurvePublicKey, revoked: datetime | None = None
     ) -> bytes:
         """Return a node's certificate, in PEM. It is not older than `revoked`, even if the clock was set back since."""
-        request = CertificateRequest(f"system:node:{name}", ("system:nodes",), addresses)
+        request = CertificateRequest(f"{NODE_PREFIX}{name}", (NODE_GROUP,), addresses)
         now = self._clock.now()
         return self._sign(request, key, max(now, revoked or now)).public_bytes(serialization.Encoding.PEM)
 

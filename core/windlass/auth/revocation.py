@@ -22,13 +22,12 @@ import orjson
 from windlass.certificates import Validity
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import KeyExistsError, RevisionMismatchError, UnauthorizedError
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import NODE_PREFIX, UserInfo
 from windlass.store.interface import Store
 
 PREFIX = "windlass.dev/revokednodes/_/"
 ISSUE_TIME = "issueTime"
 NODE_KEY_PREFIX = "core/nodes/_/"
-NODE_PREFIX = "system:node:"
 Lookup = Callable[[str], Any]
 """Returns the watch cache's entry for a key of the store, or None."""
 

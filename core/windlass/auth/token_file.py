@@ -7,7 +7,7 @@ from pathlib import Path
 from windlass.config.text import read_text
 from windlass.errors import ConfigError
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, UserInfo
 
 FORMAT = 'token,user,uid[,"group1,group2"]'
 _SPACE_AROUND_COMMA = re.compile(r"\s*,\s*")
@@ -34,7 +34,7 @@ def read_token_file(path: Path) -> dict[str, UserInfo]:
         if token in users:
             log.warning("token_file_token_repeated", file=str(path), line=number, hint="the last line wins")
         names = filter(None, map(str.strip, groups.split(",")))
-        users[token] = UserInfo(name, (*names, "system:authenticated"), uid=uid)
+        users[token] = UserInfo(name, (*names, AUTHENTICATED_GROUP), uid=uid)
     return users
 
 

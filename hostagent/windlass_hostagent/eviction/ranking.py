@@ -9,9 +9,10 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apimachinery.quantity import int_value
 from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, declared_containers
-from windlass_hostagent.static.manifest import MIRROR, SOURCE
+from windlass_hostagent.static.manifest import SOURCE
 from windlass_kinds.rules.pod_resources import pod_limits, pod_requests
 
 STORAGE = "ephemeral-storage"
@@ -35,7 +36,7 @@ class PodUsage:
 def is_critical(pod: Obj) -> bool:
     """Return whether a pod may never be evicted: a mirror pod, a static pod, or one with a system priority."""
     annotations = annotations_of(pod)
-    if MIRROR in annotations or annotations.get(SOURCE, "api") != "api":
+    if MIRROR_ANNOTATION in annotations or annotations.get(SOURCE, "api") != "api":
         return True
     return int(pod["spec"].get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
 

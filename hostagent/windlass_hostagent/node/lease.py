@@ -4,12 +4,12 @@ from typing import Any
 
 from windlass import ApiError, Clock, ConflictError, NotFoundError, Obj
 from windlass.aio import within
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apis.resources import LEASES
 from windlass.client.backoff import jittered
 from windlass.clock import housekeeping, rfc3339_micro
 from windlass.logs import get_logger
 
-NAMESPACE = "kube-node-lease"
 DURATION_SECONDS = 40
 """The kubelet's default."""
 RENEWALS_PER_DURATION = 4
@@ -26,7 +26,7 @@ async def renew_while_starting(client: Any, node_name: str, clock: Clock) -> Non
     """
     patch = {"spec": {"holderIdentity": "", "renewTime": rfc3339_micro(clock.now())}}
     try:
-        await client.patch(LEASES, node_name, patch, NAMESPACE)
+        await client.patch(LEASES, node_name, patch, NODE_LEASE_NAMESPACE)
     except (ApiError, OSError) as error:
         log.info("node_lease_not_renewed", error=str(error))
 
@@ -68,7 +68,7 @@ class NodeLease:
         }
         try:
             if self._lease is None:
-                self._lease = await self._client.get(LEASES, name, NAMESPACE)
+                self._lease = await self._client.get(LEASES, name, NODE_LEASE_NAMESPACE)
             lease = {**self._lease, "spec": {**(self._lease.get("spec") or {}), **spec}}
             self._lease = await self._client.update(LEASES, lease)
         except NotFoundError:
@@ -84,8 +84,8 @@ class NodeLease:
         lease = {
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
-            "metadata": {"name": name, "namespace": NAMESPACE, "ownerReferences": [owner]},
+            "metadata": {"name": name, "namespace": NODE_LEASE_NAMESPACE, "ownerReferences": [owner]},
             "spec": spec,
         }
-        created: Obj = await self._client.create(LEASES, lease, NAMESPACE)
+        created: Obj = await self._client.create(LEASES, lease, NODE_LEASE_NAMESPACE)
         return created

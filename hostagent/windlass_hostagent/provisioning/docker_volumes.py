@@ -15,6 +15,7 @@ from weakref import WeakValueDictionary
 
 from windlass import ApiError, ConflictError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, key_of
+from windlass.apimachinery.names import COMPOSE_VOLUME_LABEL, RETAINED
 from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.named_volumes import NamedVolume, VolumeNaming
@@ -37,8 +38,6 @@ from windlass_kinds.objects.docker_volumes import (
 
 FOLDER = "volumes/local"
 PROJECT_LABEL = "com.docker.compose.project"
-VOLUME_LABEL = "compose.windlass.dev/volume"
-RETAINED = "windlass.dev/retained"
 MODE = 0o777
 """That of every provisioned volume, until it is filled from an image."""
 REMOVAL_ATTEMPTS = 15
@@ -223,7 +222,7 @@ class DockerVolumes:
             current = await self._node.client.get(PERSISTENTVOLUMES, name)
             merged = {**annotations_of(current), **annotations}
             current["metadata"]["annotations"] = {key: text for key, text in merged.items() if text is not None}
-            current["metadata"].setdefault("labels", {})[VOLUME_LABEL] = "true"
+            current["metadata"].setdefault("labels", {})[COMPOSE_VOLUME_LABEL] = "true"
             with suppress(ConflictError):
                 updated: Obj = await self._node.client.update(PERSISTENTVOLUMES, current)
                 return updated

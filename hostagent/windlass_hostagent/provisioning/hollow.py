@@ -3,13 +3,14 @@
 from collections.abc import Mapping
 
 from windlass import Obj, VolumeDriverError
+from windlass.apimachinery.names import HOSTPATH_PROVISIONER
 from windlass.plugin.interfaces.volume import CreatedSnapshot, CreatedVolume, CreateVolumeRequest
 
 
 class HollowProvisioner:
     """Reserves capacity up to the size of the node's disk."""
 
-    provisioner = "windlass.dev/hostpath"
+    provisioner = HOSTPATH_PROVISIONER
 
     def __init__(self, capacity_bytes: int) -> None:
         self._capacity = capacity_bytes

@@ -13,10 +13,10 @@ import falcon.asgi
 from windlass import ApiError, ForbiddenError
 from windlass.client.delegation import DelegatedAccess
 from windlass.errors import UnauthorizedError
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, NODE_PREFIX
 from windlass.serving.links import link_of
 from windlass.serving.websocket import PEER_CERTIFICATE
 
-API_SERVER_GROUP = "system:masters"
 OPEN_PATHS = frozenset({"/healthz"})
 TOKEN_SUBRESOURCES = ("metrics", "stats")
 """The first segments of the paths that accept tokens.
@@ -38,7 +38,7 @@ def check_peer(scope: Mapping[str, Any]) -> None:
     name, groups = peer_subject(scope)
     if not name:
         raise UnauthorizedError("a client certificate is required")
-    if API_SERVER_GROUP not in groups:
+    if ADMIN_GROUP not in groups:
         raise ForbiddenError(f"{name} is not allowed to access the host agent")
     _identify(scope, None)
 
@@ -67,7 +67,7 @@ class Access:
                 wanted = {"verb": "get", "resource": "nodes", "subresource": subresource, "name": self._node_name}
                 await self._tokens.check(req.auth or "", {"resourceAttributes": wanted})
                 _identify(req.scope, "a bearer token")
-            elif req.path == "/trial" and peer_subject(req.scope)[0] == f"system:node:{self._node_name}":
+            elif req.path == "/trial" and peer_subject(req.scope)[0] == f"{NODE_PREFIX}{self._node_name}":
                 _identify(req.scope, None)
             else:
                 check_peer(req.scope)

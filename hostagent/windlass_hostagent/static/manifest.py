@@ -6,13 +6,13 @@ from windlass import ApiError, ConfigError, Obj
 from windlass.apimachinery import names
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.meta import annotations_of, deep_copy_json
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apimachinery.parsing.manifests import Manifest, split_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
 from windlass_kinds.core.v1.pods.pod import KINDS as POD_KINDS
 
 SOURCE = "kubernetes.io/config.source"
 HASH = "kubernetes.io/config.hash"
-MIRROR = "kubernetes.io/config.mirror"
 API_OBJECTS = ("configMap", "secret", "projected", "persistentVolumeClaim", "ephemeral")
 
 
@@ -23,7 +23,7 @@ def is_static(pod: Obj) -> bool:
 
 def is_mirror(pod: Obj) -> bool:
     """Return whether a pod in the API is the mirror of a static pod."""
-    return MIRROR in annotations_of(pod)
+    return MIRROR_ANNOTATION in annotations_of(pod)
 
 
 def read_manifest(file_name: str, content: bytes, node_name: str) -> Obj:

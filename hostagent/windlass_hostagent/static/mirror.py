@@ -5,10 +5,11 @@ from typing import Any
 
 from windlass import AlreadyExistsError, ApiError, Clock, ConflictError, NotFoundError, Obj
 from windlass.apimachinery.meta import namespaced_name
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apis.resources import PODS
 from windlass.logs import get_logger
 from windlass.objects import normal_status
-from windlass_hostagent.static.manifest import HASH, MIRROR, is_mirror
+from windlass_hostagent.static.manifest import HASH, is_mirror
 
 RETRY_SECONDS = 5.0
 ABSENCE_SECONDS = 1.0
@@ -24,7 +25,7 @@ def mirror_of(pod: Obj, node: Obj) -> Obj:
     meta = pod["metadata"]
     owner = {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"]}
     kept = {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
-    annotations = {**meta["annotations"], MIRROR: meta["annotations"][HASH]}
+    annotations = {**meta["annotations"], MIRROR_ANNOTATION: meta["annotations"][HASH]}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -39,7 +40,7 @@ def _is_mirror_of(mirror: Obj, pod: Obj) -> bool:
     Releases up to 0.5.0 wrote the hash without dashes. A new mirror would briefly take the pod out of its Services.
     """
     wanted = pod["metadata"]["annotations"][HASH]
-    return mirror["metadata"]["annotations"][MIRROR] in (wanted, wanted.replace("-", ""))
+    return mirror["metadata"]["annotations"][MIRROR_ANNOTATION] in (wanted, wanted.replace("-", ""))
 
 
 class MirrorKeeper:

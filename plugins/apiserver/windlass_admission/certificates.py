@@ -3,10 +3,10 @@
 import base64
 
 from windlass import AdmissionRequest, ForbiddenError
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass_kinds.objects.access import CERTIFICATES_GROUP, subject_of
 
 CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
-ADMIN_GROUP = "system:masters"
 REQUESTER_FIELDS = ("username", "uid", "groups", "extra")
 """The fields that identify the requester."""
 

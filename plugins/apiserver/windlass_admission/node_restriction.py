@@ -5,12 +5,12 @@ from contextlib import suppress
 from typing import Any
 
 from windlass import AdmissionRequest, AlreadyExistsError, ForbiddenError, ObjView
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.objects import annotations_of
+from windlass.plugin.interfaces.authn import NODE_GROUP, NODE_PREFIX
 from windlass_admission.node_audiences import check_audience
 from windlass_admission.node_volumes import check_claim, check_content, check_volume
 
-NODE_GROUP = "system:nodes"
-NODE_PREFIX = "system:node:"
 RESERVED_DOMAINS = (".kubernetes.io", ".k8s.io")
 """Labels in these domains and their subdomains are for administrators, except for the two sets below."""
 NODE_DOMAINS = (".node.kubernetes.io", ".kubelet.kubernetes.io")
@@ -28,7 +28,6 @@ NODE_LABELS = frozenset(
         "failure-domain.beta.kubernetes.io/region",
     }
 )
-MIRROR = "kubernetes.io/config.mirror"
 MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI", "image"})
 """The volume types that a static pod may use. None of them lets its node read an API object."""
 OF_ONE_NODE = {"csinodes": "CSINode", "leases": "Lease", "pluginreports": "PluginReport"}
@@ -175,7 +174,7 @@ def _check_mirror(request: AdmissionRequest, node: str) -> None:
     containers = [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
     sources = [entry.get("valueFrom") or {} for c in containers for entry in c.get("env") or ()]
     reason = ""
-    if not annotations_of(pod).get(MIRROR):
+    if not annotations_of(pod).get(MIRROR_ANNOTATION):
         reason = f"node {node} may only create mirrors of its static pods"
     elif spec.get("nodeName") != node:
         reason = f"node {node} may only create pods that are bound to it"

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, Obj
+from windlass.apimachinery.names import MIRROR_ANNOTATION, ROOT_CA
 from windlass.objects import annotations_of
-from windlass_admission.node_restriction import MIRROR
 from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 
 DEFAULT = "default"
@@ -38,7 +38,7 @@ class ServiceAccount:
             or pod is None
         ):
             return
-        if MIRROR in annotations_of(pod):
+        if MIRROR_ANNOTATION in annotations_of(pod):
             return  # a static pod does not use the API, so it has no account
         spec = pod["spec"]
         name = spec.get("serviceAccountName") or spec.get("serviceAccount") or DEFAULT
@@ -88,6 +88,6 @@ def _sources() -> list[Obj]:
     namespace = {"path": "namespace", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}}
     return [
         {"serviceAccountToken": {"expirationSeconds": TOKEN_SECONDS, "path": "token"}},
-        {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
+        {"configMap": {"name": ROOT_CA, "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
         {"downwardAPI": {"items": [namespace]}},
     ]

@@ -10,7 +10,8 @@ import yaml
 from marshmallow import Schema, ValidationError, fields, validate, validates_schema
 
 from windlass import ConfigError, Obj
-from windlass.plugin.interfaces.authn import Attributes
+from windlass.apimachinery.names import MANAGER_USER, NODE_LEASE_NAMESPACE
+from windlass.plugin.interfaces.authn import NODE_GROUP, Attributes
 
 STAGES = ("RequestReceived", "ResponseStarted", "ResponseComplete", "Panic")
 LEVEL_NAMES = ("None", "Metadata", "Request", "RequestResponse")
@@ -94,11 +95,11 @@ DEFAULT_POLICY = Policy(
         {"level": "None", "verbs": ["get"], "urls": ["/healthz*", "/livez*", "/readyz*"]},
         {
             "level": "None",
-            "user_groups": ["system:nodes"],
-            "namespaces": ["kube-node-lease"],
+            "user_groups": [NODE_GROUP],
+            "namespaces": [NODE_LEASE_NAMESPACE],
             "resources": [{"group": "coordination.k8s.io"}],
         },
-        {"level": "None", "users": ["system:kube-controller-manager"], "resources": [{"group": "coordination.k8s.io"}]},
+        {"level": "None", "users": [MANAGER_USER], "resources": [{"group": "coordination.k8s.io"}]},
         {"level": "Metadata"},
     ]
 )

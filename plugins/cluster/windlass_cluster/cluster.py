@@ -16,6 +16,7 @@ from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.cluster import LocalCluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.identities import api_hosts, certificate_seconds, issue_control_plane, write_user_kubeconfig
+from windlass.plugin.interfaces.authn import NODE_GROUP, NODE_PREFIX
 from windlass_api.certificates.api_hosts import HostSet
 from windlass_auth.ingress import INGRESS_USER
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
@@ -84,7 +85,7 @@ def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
     reserved = HostSet(api_hosts(cluster, ApiAccess.load(data_dir)))
     for node, address in cluster.identities():
         hosts = (address,) if node in reserved else (node, address)  # agents are reached by address
-        users[f"node-{node}"] = CertificateRequest(f"system:node:{node}", ("system:nodes",), hosts)
+        users[f"node-{node}"] = CertificateRequest(f"{NODE_PREFIX}{node}", (NODE_GROUP,), hosts)
     issue_control_plane(data_dir, cluster, **users)
 
 

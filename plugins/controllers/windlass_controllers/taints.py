@@ -4,12 +4,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.meta import is_ready
+from windlass.apimachinery.names import OUT_OF_SERVICE
 
 Taint = Mapping[str, Any]
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 
 
 def is_tolerated(taint: Taint, toleration: Mapping[str, Any]) -> bool:

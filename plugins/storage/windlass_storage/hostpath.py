@@ -6,13 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass import VolumeDriverError
+from windlass.apimachinery.names import HOST_DEVICES
 from windlass.objects import annotations_of
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess, VolumeUsage
 from windlass_storage.binding import file_system_usage
 from windlass_storage.ephemeral import EphemeralDriver
 
-HOST_DEVICES = "windlass.dev/host-devices"
 DEVICE_ROOT = "/dev/"
 CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
     "Directory": (stat.S_ISDIR, "a directory"),

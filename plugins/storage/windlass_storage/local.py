@@ -20,6 +20,7 @@ from pathlib import Path
 from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
+from windlass.apimachinery.names import HOSTPATH_PROVISIONER, RETAINED
 from windlass.objects import annotations_of
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.files import make_directories, sync_directory, write_atomically
@@ -46,12 +47,10 @@ from windlass_storage.binding import (
 )
 from windlass_storage.commands import run_blocking
 
-HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
 EXHAUSTED = "ResourceExhausted"
 # These names are stored in existing data directories, and must not change.
 RESERVATIONS = ".promises"
 SNAPSHOTS = ".snapshots"
-RETAINED = "windlass.dev/retained"
 RETAINED_NOTES = ".retained"
 FOLLOWED_PARTS = 3
 """The end of a provisioned volume's path that is the same in every data directory: `volumes/local/NAME`."""

@@ -10,9 +10,9 @@ import falcon.asgi
 from windlass.api.filters import constrained_impersonation, impersonation
 from windlass.api.http.context import PARENT, ApiContext
 from windlass.api.http.request import ApiRequest
-from windlass.auth.chain import ADMIN_GROUP, AuthorizerChain
+from windlass.auth.chain import AuthorizerChain
 from windlass.errors import ErrorDetails, ForbiddenError, UnauthorizedError
-from windlass.plugin.interfaces.authn import ANONYMOUS, Attributes, Authenticator, Credentials, UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, ANONYMOUS, Attributes, Authenticator, Credentials, UserInfo
 from windlass.serving.links import link_of
 from windlass.serving.websocket import PEER_CERTIFICATE, bearer_token
 

@@ -9,11 +9,8 @@ from typing import NamedTuple
 
 from windlass.api.filters.impersonation import AUTHENTICATION, permissions
 from windlass.apimachinery.names import validate_dns1123_label, validate_dns1123_subdomain
-from windlass.auth.chain import ACCOUNT_PREFIX, ADMIN_GROUP
-from windlass.plugin.interfaces.authn import Attributes, UserInfo
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, ADMIN_GROUP, NODE_GROUP, NODE_PREFIX, Attributes, UserInfo
 
-NODE_PREFIX = "system:node:"
-NODES_GROUP = "system:nodes"
 NODE_OF_TOKEN = "authentication.kubernetes.io/node-name"  # noqa: S105 - the key of an extra field
 
 
@@ -51,7 +48,7 @@ def _node_modes(sender: UserInfo, wanted: UserInfo) -> Iterator[Mode]:
     node = wanted.name.removeprefix(NODE_PREFIX)
     if not _has_only_a_name(wanted) or validate_dns1123_subdomain(node):
         return
-    user = replace(wanted, groups=(NODES_GROUP,))
+    user = replace(wanted, groups=(NODE_GROUP,))
 
     def mode(name: str, resource_name: str) -> Mode:
         needed = Attributes(sender, f"impersonate:{name}", AUTHENTICATION, "v1", "nodes", name=resource_name)

@@ -4,14 +4,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from urllib.parse import unquote
 
-from windlass.auth.chain import ACCOUNT_PREFIX
+from windlass.apimachinery.names import ACCOUNTS_GROUP
 from windlass.errors import BadRequestError
-from windlass.plugin.interfaces.authn import ANONYMOUS, Attributes, UserInfo
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, ANONYMOUS, AUTHENTICATED_GROUP, Attributes, UserInfo
 
 PREFIX = b"impersonate-"
 EXTRA = "extra-"
 AUTHENTICATION = "authentication.k8s.io"
-AUTHENTICATED = "system:authenticated"
 
 
 def requested(headers: Iterable[tuple[bytes, bytes]]) -> UserInfo | None:
@@ -60,13 +59,13 @@ def complete(wanted: UserInfo) -> UserInfo:
     groups = list(wanted.groups)
     namespace, _, account = wanted.name.removeprefix(ACCOUNT_PREFIX).partition(":")
     if wanted.name.startswith(ACCOUNT_PREFIX) and account and not groups:
-        groups = ["system:serviceaccounts", f"system:serviceaccounts:{namespace}"]
+        groups = [ACCOUNTS_GROUP, f"{ACCOUNTS_GROUP}:{namespace}"]
     return with_implicit_group(replace(wanted, groups=tuple(groups)))
 
 
 def with_implicit_group(user: UserInfo) -> UserInfo:
     """Return the user as a member of `system:authenticated`, or of `system:unauthenticated` if it is anonymous."""
-    group = ANONYMOUS.groups[0] if user.name == ANONYMOUS.name else AUTHENTICATED
+    group = ANONYMOUS.groups[0] if user.name == ANONYMOUS.name else AUTHENTICATED_GROUP
     if group in user.groups or ANONYMOUS.groups[0] in user.groups:
         return user
     return replace(user, groups=(*user.groups, group))

@@ -7,12 +7,13 @@ import orjson
 
 from windlass.aio import every
 from windlass.apimachinery.meta import new_uid
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.clock import Clock, rfc3339
 from windlass.errors import KeyExistsError, RevisionMismatchError, StoreUnavailableError
 from windlass.logs import get_logger
 from windlass.store.interface import SkipsUnreadable, Store
 
-SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
+SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", NODE_LEASE_NAMESPACE)
 FIRST_NAMESPACE = "core/namespaces/_/default"
 OWNED_FIELDS = ("subsets", "endpoints", "ports", "data")
 """The fields that the API server owns in the objects that it maintains."""

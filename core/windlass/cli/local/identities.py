@@ -3,6 +3,7 @@
 import ipaddress
 from pathlib import Path
 
+from windlass.apimachinery.names import API_SERVER_USER, MANAGER_USER
 from windlass.auth.pki import CertificateAuthority, CertificateRequest, issue_front_proxy
 from windlass.auth.service_accounts.keys import load_or_create
 from windlass.certificates import BUILT_IN_HOSTS, LIFETIME_SECONDS
@@ -11,6 +12,7 @@ from windlass.cli.local.cluster import LocalCluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.key_pairs import finish_replacements
 from windlass.config import load_config
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 
 
 def certificate_seconds(cluster: LocalCluster) -> int:
@@ -29,12 +31,12 @@ def issue_control_plane(data_dir: DataDir, cluster: LocalCluster, /, **other_use
     access = ApiAccess.load(data_dir)
     authority.issue("apiserver", CertificateRequest("kube-apiserver", hosts=api_hosts(cluster, access)))
     authority.issue("manager-server", CertificateRequest("windlass-manager", hosts=(own,)))
-    authority.issue("apiserver-kubelet-client", CertificateRequest("system:apiserver", ("system:masters",)))
+    authority.issue("apiserver-kubelet-client", CertificateRequest(API_SERVER_USER, (ADMIN_GROUP,)))
     issue_front_proxy(data_dir.pki, seconds)
     load_or_create(data_dir.pki)  # now, so that a copy of the directory has the token key
     users = {
-        "admin": CertificateRequest("admin", ("system:masters",)),
-        "manager": CertificateRequest("system:kube-controller-manager", ("system:masters",)),
+        "admin": CertificateRequest("admin", (ADMIN_GROUP,)),
+        "manager": CertificateRequest(MANAGER_USER, (ADMIN_GROUP,)),
         **other_users,
     }
     for user, request in users.items():

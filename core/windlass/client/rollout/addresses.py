@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from windlass.apimachinery.meta import annotations_of, is_ready
+from windlass.apimachinery.names import HOST_ADDRESS
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import INGRESSES, NODES, SERVICES
 from windlass.client.client import Client
@@ -76,7 +77,7 @@ async def _node_address(client: Client) -> str:
 def service_addresses(service: Obj, node_address: str) -> Iterator[str]:
     """Yield the outermost address of each port. Pure."""
     spec = service["spec"]
-    host_address = annotations_of(service).get("windlass.dev/host-address", "")
+    host_address = annotations_of(service).get(HOST_ADDRESS, "")
     for port in spec.get("ports") or ():
         scheme = _scheme(port)
         protocol = "" if port.get("protocol", "TCP") == "TCP" else f" ({port['protocol']})"

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from windlass.apimachinery.names import ROOT_CA
 from windlass.apimachinery.types import Obj
 from windlass.objects import set_condition
 
@@ -49,7 +50,7 @@ def is_generated(resource: str, obj: Mapping[str, Any]) -> bool:
     if resource == "serviceaccounts":
         # `kubectl apply` annotates the default account if a file lists it.
         return metadata["name"] == "default" and not metadata.get("annotations")
-    return (resource, metadata["name"]) == ("configmaps", "kube-root-ca.crt")
+    return (resource, metadata["name"]) == ("configmaps", ROOT_CA)
 
 
 def finalized(namespace: Mapping[str, Any]) -> Obj:

@@ -6,6 +6,17 @@ from typing import Any, NamedTuple, Protocol, runtime_checkable
 
 from windlass.apimachinery.scheme import Resource
 
+ADMIN_GROUP = "system:masters"
+"""The group whose members may do everything."""
+AUTHENTICATED_GROUP = "system:authenticated"
+"""The group of every user who is not anonymous."""
+NODE_GROUP = "system:nodes"
+"""The group of the nodes' agents."""
+NODE_PREFIX = "system:node:"
+"""The start of an agent's user name, before its node's name. Such a user is a node only if it is in `NODE_GROUP`."""
+ACCOUNT_PREFIX = "system:serviceaccount:"
+"""The start of a service account's user name, before `NAMESPACE:NAME`."""
+
 
 @dataclass(frozen=True, slots=True)
 class UserInfo:

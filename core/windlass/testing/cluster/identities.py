@@ -3,8 +3,10 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.auth.kubeconfig import write_kubeconfig
 from windlass.auth.pki import CertificateAuthority, CertificateRequest, issue_front_proxy
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, NODE_GROUP, NODE_PREFIX
 
 HOST = "127.0.0.1"
 
@@ -34,10 +36,10 @@ class Identities:
         """Issue all credentials for an API server on a port."""
         authority = CertificateAuthority(self.pki)
         authority.issue("apiserver", CertificateRequest("kube-apiserver", hosts=(HOST, "localhost")))
-        authority.issue("apiserver-kubelet-client", CertificateRequest("system:apiserver", ("system:masters",)))
+        authority.issue("apiserver-kubelet-client", CertificateRequest(API_SERVER_USER, (ADMIN_GROUP,)))
         issue_front_proxy(self.pki)
-        authority.issue("agent", CertificateRequest("system:node:agent", ("system:nodes",), (HOST,)))
-        certificate, key = authority.issue("admin", CertificateRequest("admin", ("system:masters",)))
+        authority.issue("agent", CertificateRequest(f"{NODE_PREFIX}agent", (NODE_GROUP,), (HOST,)))
+        certificate, key = authority.issue("admin", CertificateRequest("admin", (ADMIN_GROUP,)))
         write_kubeconfig(
             self.kubeconfig,
             server=f"https://{HOST}:{port}",

@@ -17,6 +17,7 @@ from typing import Any
 from windlass.aio import first
 from windlass.api.config import ApiConfig
 from windlass.apimachinery.meta import is_ready
+from windlass.apimachinery.names import MANAGER_USER, NODE_LEASE_NAMESPACE
 from windlass.apis.resources import LEASES, NODES
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
@@ -28,6 +29,7 @@ from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.manager.main import ManagerOptions, build_manager
 from windlass.manager.schedulers import build_schedulers
 from windlass.plugin import hookspecs
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, NODE_GROUP, NODE_PREFIX
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.reports.publishing import publish_manager_report, publish_node_report
@@ -42,7 +44,7 @@ from windlass.testing.cluster.serving import served
 from windlass.testing.cluster.threads import ClockStoppingExecutor
 from windlass.testing.cluster.webhooks import redirect_webhooks
 
-NODE_GROUP = "windlass.testing"
+PARTS_GROUP = "windlass.testing"
 """The entry point group for what the test kit must not import: `hollow-node` builds an agent."""
 Part = Callable[[], Coroutine[Any, Any, None]]
 HOLLOW_PLUGIN = "windlass-runtime-hollow"
@@ -71,7 +73,7 @@ def load_built_in_part(name: str, user: str) -> Any:
 
     Raises ConfigError, naming `user`, if only core is installed.
     """
-    for entry_point in _own_entry_points().select(group=NODE_GROUP, name=name):
+    for entry_point in _own_entry_points().select(group=PARTS_GROUP, name=name):
         return entry_point.load()
     raise ConfigError(f"{user} needs the whole of Windlass, but only its core is installed")
 
@@ -151,7 +153,7 @@ class ClusterParts:
         self._app = compose(server, self.plugins, self.clock)
         if self._nodes and not {"kinds/Node", "kinds/Pod"} <= self.plugins.built.keys():
             raise ConfigError("the options built_in, blocked or disabled leave out the kind Node or Pod: pass nodes=0")
-        self.client = self._client_of("admin", "system:masters")
+        self.client = self._client_of("admin", ADMIN_GROUP)
         self.runtimes: dict[str, Any] = {}
         self.unused: list[str] = []
         self._agents: dict[str, Any] = {}
@@ -164,7 +166,7 @@ class ClusterParts:
 
     async def _has_only_short_leases(self) -> bool:
         """Return whether every node that has stopped is noticed before housekeeping is. A test may create its own."""
-        leases = (await self.client.list(LEASES, "kube-node-lease"))["items"]
+        leases = (await self.client.list(LEASES, NODE_LEASE_NAMESPACE))["items"]
         durations = ((lease.get("spec") or {}).get("leaseDurationSeconds") or 0 for lease in leases)
         return max(durations, default=0) <= QUIET_SECONDS / 2
 
@@ -184,7 +186,7 @@ class ClusterParts:
             run_scheduler=self._options.scheduler,
             controller_settings={"namespace": {"delay_seconds": 0}},  # each test that deletes one would wait
         )
-        client = self._client_of("system:kube-controller-manager", "system:masters")
+        client = self._client_of(MANAGER_USER, ADMIN_GROUP)
         manager = build_manager(options, client, self.plugins, self.clock)
         report = partial(publish_manager_report, self.plugins, HOST, client, self.clock)
         return [manager.run, self.plugins.start("manager", lambda: client).run, report]
@@ -194,7 +196,7 @@ class ClusterParts:
         self.runtimes[name] = self.plugins.driver(
             hookspecs.register_runtimes, "hollow", {"node_name": name, "clock": self.clock}
         )
-        client = self._client_of(f"system:node:{name}", "system:nodes")
+        client = self._client_of(f"{NODE_PREFIX}{name}", NODE_GROUP)
         agent = _agent_builder()(
             name,
             client=client,

@@ -19,6 +19,7 @@ import pytest
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.authn import (
     ANONYMOUS,
+    AUTHENTICATED_GROUP,
     Attributes,
     Authenticator,
     Authorizer,
@@ -30,7 +31,7 @@ from windlass.plugin.interfaces.authn import (
 from windlass.testing.reader import FakeReader
 
 Examples = Sequence[tuple[Attributes, bool | None]]
-_UNKNOWN_USER = UserInfo("conformance-stranger", ("system:authenticated",))
+_UNKNOWN_USER = UserInfo("conformance-stranger", (AUTHENTICATED_GROUP,))
 _OTHER_ISSUER_JWT = "eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJodHRwczovL2ZvcmVpZ24uaW52YWxpZCJ9.c2lnbmF0dXJl"
 _MALFORMED = (" ", ".", "..", "a.b.c", "e30.e30.", "W10.W10.W10", "\x00", "ünï", "\udc80", "x" * 100_000)
 

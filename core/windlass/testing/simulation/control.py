@@ -18,7 +18,7 @@ from windlass.errors import AlreadyExistsError, ApiError
 from windlass.manager.manager import LEASE_NAME, LEASE_NAMESPACE, Manager, ManagerConfig
 from windlass.manager.schedulers import build_schedulers
 from windlass.plugin import hookspecs
-from windlass.plugin.interfaces.authn import Decision
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, Decision
 from windlass.plugin.loading.manager import PluginManager
 from windlass.store.cache.watchcache import WatchCache
 from windlass.testing.clock import FakeClock
@@ -102,7 +102,7 @@ class SimulatedCluster:
         self.nodes = SimulatedNodes(self.client, self.clock)
 
     def _transport(self) -> InProcessTransport:
-        return InProcessTransport(self._server.app, user="admin", groups=("system:masters",))
+        return InProcessTransport(self._server.app, user="admin", groups=(ADMIN_GROUP,))
 
     async def __aenter__(self) -> Self:
         """Start the store, the server and the nodes' agents."""

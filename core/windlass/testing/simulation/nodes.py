@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_condition_true, key_of
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.client.client import STRATEGIC_MERGE_PATCH, Client
@@ -21,7 +22,6 @@ from windlass.client.workqueue import WorkQueue
 from windlass.clock import Clock, parse_rfc3339, rfc3339, rfc3339_micro
 from windlass.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 
-LEASE_NAMESPACE = "kube-node-lease"
 HEARTBEAT_SECONDS = 10.0
 # The exit code after SIGKILL: 128 + 9.
 KILLED = 137
@@ -117,9 +117,9 @@ class SimulatedNodes:
     async def _renew_lease(self, name: str) -> None:
         spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": rfc3339_micro(self._clock.now())}
         try:
-            await self._client.patch(LEASES, name, {"spec": spec}, LEASE_NAMESPACE)
+            await self._client.patch(LEASES, name, {"spec": spec}, NODE_LEASE_NAMESPACE)
         except NotFoundError:
-            lease = {"metadata": {"name": name, "namespace": LEASE_NAMESPACE}, "spec": spec}
+            lease = {"metadata": {"name": name, "namespace": NODE_LEASE_NAMESPACE}, "spec": spec}
             await self._client.create(LEASES, lease)
 
     def _node(self, name: str) -> Obj:

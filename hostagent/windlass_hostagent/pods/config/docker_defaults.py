@@ -6,10 +6,9 @@ replace every service and run every completed one again.
 
 from windlass import ObjView
 from windlass.apimachinery.meta import labels_of
-
-COMPOSE_PROJECT = "compose.windlass.dev/project"
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 
 
 def has_docker_defaults(pod: ObjView) -> bool:
     """Return whether a pod runs a Compose service."""
-    return COMPOSE_PROJECT in labels_of(pod)
+    return COMPOSE_PROJECT_LABEL in labels_of(pod)

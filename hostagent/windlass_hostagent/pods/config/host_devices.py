@@ -9,9 +9,9 @@ from pathlib import Path, PurePosixPath
 
 from windlass import Obj, RuntimeDriverError
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.names import HOST_DEVICES
 from windlass.plugin.interfaces.runtime import Device, Mount
 
-HOST_DEVICES = "windlass.dev/host-devices"
 _ENTRY = re.compile(r"[^=]+=(/.*):([rwm]{1,3})")
 
 

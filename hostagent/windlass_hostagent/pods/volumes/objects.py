@@ -11,11 +11,9 @@ from contextlib import suppress
 from typing import Any
 
 from windlass import ApiError, Clock, Obj
+from windlass.apimachinery.names import ROOT_CA
 from windlass.client import Informer
 from windlass_hostagent.fetch import RESOURCES, REUSED_KINDS, Key, ObjectFetcher, reads_since
-
-ROOT_CA = "kube-root-ca.crt"
-"""Nearly every pod mounts it, and no deployment changes it, so its watch is recent enough for a new pod."""
 
 
 class WatchedObjects:
@@ -41,6 +39,7 @@ class WatchedObjects:
             obj = await self._request(key)
         else:
             obj = informer.get(namespace, name)
+            # Nearly every pod mounts the root CA, and no deployment changes it, so its watch is recent enough.
             if holder not in self._holders[key] and kind in REUSED_KINDS and name != ROOT_CA:
                 with suppress(ApiError):  # the watch may lag behind a change that was made for this pod
                     obj = await self._request(key)

@@ -15,7 +15,7 @@ from typing import Any
 from windlass import Decision, UserInfo
 from windlass.aio import contained
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.authn import Attributes, ObjectReader, Rules
+from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, Attributes, ObjectReader, Rules
 from windlass_dashboard.pages import Page
 
 SITE_PATH = "/dashboard/v1/site.zip"
@@ -113,4 +113,4 @@ def _read(directory: Path, prefix: str) -> Iterator[tuple[str, bytes]]:
 
 
 def _is_authenticated(user: UserInfo) -> bool:
-    return "system:authenticated" in user.groups
+    return AUTHENTICATED_GROUP in user.groups

@@ -21,7 +21,7 @@ from windlass import (
     hookimpl,
 )
 from windlass.plugin.apiserver import ServerContext, ServerRegistration
-from windlass.plugin.interfaces.authn import Rules
+from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, Rules
 from windlass_diagnosis import hooks, scheduled_backups
 from windlass_diagnosis.command_table import COMMANDS, PATH
 
@@ -66,7 +66,7 @@ class DiagnosisAuthorizer:
 
 
 def _is_authenticated(user: UserInfo) -> bool:
-    return "system:authenticated" in user.groups
+    return AUTHENTICATED_GROUP in user.groups
 
 
 @hookimpl

@@ -10,7 +10,7 @@ from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, PRIORITYCLASSES
 from windlass.objects import annotations_of, get_controller_of
 from windlass.plugin.interfaces.admission import AdmissionRequest
-from windlass.plugin.interfaces.authn import Attributes
+from windlass.plugin.interfaces.authn import NODE_GROUP, Attributes
 from windlass_kinds.objects.pods import pod_requests
 from windlass_queues.admission import TEMPLATED, denial
 from windlass_queues.members import PRIORITIES, granted_priorities, has_guarantees, is_member
@@ -41,7 +41,7 @@ class MemberAdmission:
         spec = pod.get("spec") or {}
         if not (spec.get("nodeName") or spec.get("runtimeClassName")):
             return
-        is_mirror = "system:nodes" in request.user.groups
+        is_mirror = NODE_GROUP in request.user.groups
         if is_mirror or _member_namespace(request) is None or not _has_guarantees(request):
             return
         if spec.get("nodeName") and _competes(pod):

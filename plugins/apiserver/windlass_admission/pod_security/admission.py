@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from windlass import AdmissionRequest
+from windlass.apimachinery.names import HOST_ADDRESS, HOST_DEVICES
 from windlass.errors import ErrorDetails, FieldError, ForbiddenError, InvalidError
 from windlass.kinds import invalid
 from windlass.logs import get_logger
@@ -19,8 +20,6 @@ from windlass_admission.pod_security.standards import LATEST, containers, violat
 from windlass_kinds.objects.docker_volumes import REQUEST
 
 PREFIX = "pod-security.kubernetes.io/"
-HOST_ADDRESS = "windlass.dev/host-address"
-HOST_DEVICES = "windlass.dev/host-devices"
 TEMPLATES = {
     ("", "replicationcontrollers"),
     ("", "podtemplates"),

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any, TypeAlias
 
+from windlass.apimachinery.names import APPARMOR_PREFIX
 from windlass_admission.pod_security.levels import LEVELS
 
 Spec: TypeAlias = Mapping[str, Any]
@@ -66,7 +67,6 @@ RESTRICTED_VOLUMES = frozenset(
     }
 )
 SECCOMP_ANNOTATIONS = ("seccomp.security.alpha.kubernetes.io/pod", "container.seccomp.security.alpha.kubernetes.io/")
-APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,7 +230,7 @@ def _apparmor(spec: Spec, annotations: Mapping[str, str]) -> str:
     forbidden = {
         f'{key}="{value}"'
         for key, value in annotations.items()
-        if key.startswith(APPARMOR_ANNOTATION) and value != "runtime/default" and not value.startswith("localhost/")
+        if key.startswith(APPARMOR_PREFIX) and value != "runtime/default" and not value.startswith("localhost/")
     }
     who = _pod_and(spec, lambda of: (_context(of).get("appArmorProfile") or {}).get("type") == "Unconfined")
     problems = [f'{who} must not set AppArmor profile type to "Unconfined"'] if who else []

@@ -16,13 +16,14 @@ from windlass.api.http.connection import Connection
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import Response, Stream
 from windlass.apimachinery.meta import get_condition
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.apiserver.context import Server
 from windlass.apiserver.controllers.bootstrap import ensure_object
 from windlass.certificates import Reloader
 from windlass.clock import housekeeping, rfc3339
 from windlass.errors import ApiError, NotFoundError, UnavailableError
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.generic.update import modify
 from windlass.registry.options import RequestContext, Target
@@ -41,8 +42,8 @@ RECHECK_SECONDS = 30.0
 TIMEOUT_SECONDS = 5.0
 MAX_RESPONSE_BYTES = 3 << 20
 SETTINGS = ("kube-system", "extension-apiserver-authentication")
-AGGREGATOR_USER = UserInfo("system:kube-aggregator", ("system:masters",))
-APISERVER_USER = UserInfo("system:apiserver", ("system:masters",))
+AGGREGATOR_USER = UserInfo("system:kube-aggregator", (ADMIN_GROUP,))
+APISERVER_USER = UserInfo(API_SERVER_USER, (ADMIN_GROUP,))
 LOCAL = Availability("Local", "Local APIServices are always available")
 PASSED = "Passed"
 FAILED = "FailedDiscoveryCheck"

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.certificates import BUILT_IN_HOSTS, certified_hosts
 from windlass.plugin.interfaces.authn import ObjectReader
 
@@ -20,8 +21,6 @@ PREFIX = "apiserver-hosts-"
 HOSTS_KEY = "hosts"
 RESERVED = "clients reach an API server there (--tls-san)"
 """Why a join is rejected, unless it comes from `API_SERVER_USER`."""
-API_SERVER_USER = "system:apiserver"
-CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 

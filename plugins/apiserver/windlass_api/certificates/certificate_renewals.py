@@ -15,8 +15,9 @@ from windlass.apimachinery.schema import Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apiserver.context import Server
-from windlass.auth.revocation import NODE_PREFIX, is_revoked, record_issue, revoked_message
+from windlass.auth.revocation import is_revoked, record_issue, revoked_message
 from windlass.errors import FieldError, ForbiddenError
+from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
 from windlass_api.certificates.api_hosts import api_hosts, is_control_plane

@@ -7,13 +7,14 @@ from pathlib import Path
 from typing import Any
 
 from windlass.aio.fairness import each
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.apimachinery.types import Obj
 from windlass.apiserver.context import Server
 from windlass.certificates import is_rotating
 from windlass.clock import housekeeping, rfc3339
 from windlass.errors import ApiError, FieldError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, NODE_GROUP, NODE_PREFIX, UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.generic.update import modify
 from windlass.registry.options import RequestContext, Target
@@ -23,8 +24,6 @@ from windlass_kinds.rules.certificate_subject import requested_hosts, subject_of
 
 INTERVAL_SECONDS = 1.0
 LIFETIME_SECONDS = 365 * 86400
-NODE_GROUP = "system:nodes"
-NODE_PREFIX = "system:node:"
 SIGNERS = {
     "kubernetes.io/kube-apiserver-client": "client auth",
     "kubernetes.io/kube-apiserver-client-kubelet": "client auth",
@@ -78,7 +77,7 @@ class CertificateSigner:
                 current["status"] = {**(current.get("status") or {}), **status}
             return current, []
 
-        context = RequestContext(UserInfo("system:apiserver", ("system:masters",)), manager="windlass-signer")
+        context = RequestContext(UserInfo(API_SERVER_USER, (ADMIN_GROUP,)), manager="windlass-signer")
         try:
             await modify(self._backend, context, Target(KIND, "", name, "status"), write)
         except (ApiError, StoreUnavailableError, UnknownOutcomeError) as error:

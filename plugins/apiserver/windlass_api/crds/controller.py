@@ -9,6 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from windlass.aio.fairness import each
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.apiserver.context import Server
@@ -23,7 +24,7 @@ from windlass.errors import (
 )
 from windlass.logs import get_logger
 from windlass.objects import normal_status
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.errors import not_found
 from windlass.registry.generic.delete import delete
@@ -39,7 +40,7 @@ from windlass_kinds.apiextensions.v1.definition import CLEANUP, TERMINATING, is_
 
 RETRY_SECONDS = 1.0
 MANAGER = "kube-apiserver"
-USER = UserInfo("system:apiserver", ("system:masters",))
+USER = UserInfo(API_SERVER_USER, (ADMIN_GROUP,))
 log = get_logger(__name__)
 
 

@@ -3,8 +3,9 @@
 from collections.abc import Mapping
 
 from windlass.aio.fairness import on_loop
+from windlass.apimachinery.names import ACCOUNTS_GROUP
 from windlass.plugin.interfaces.admission import AdmissionRequest
-from windlass.plugin.interfaces.authn import Attributes, UserInfo
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, Attributes, UserInfo
 from windlass_kinds.cel import EvaluationError
 from windlass_kinds.cel.library.authorizer import Authorizer, Decision
 
@@ -31,5 +32,5 @@ def authorizer_of(request: AdmissionRequest) -> Authorizer:
 
 
 def _account(namespace: str, name: str) -> UserInfo:
-    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
-    return UserInfo(f"system:serviceaccount:{namespace}:{name}", groups)
+    groups = (ACCOUNTS_GROUP, f"{ACCOUNTS_GROUP}:{namespace}")
+    return UserInfo(f"{ACCOUNT_PREFIX}{namespace}:{name}", groups)

@@ -1,11 +1,12 @@
 """The FlowSchemas and priority levels of every cluster. Names and values are Kubernetes'."""
 
+from windlass.apimachinery.names import ACCOUNTS_GROUP, MANAGER_USER
 from windlass.apimachinery.types import Obj
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, AUTHENTICATED_GROUP, NODE_GROUP
 
 API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 AUTO_UPDATE = "apf.kubernetes.io/autoupdate-spec"
 """While this annotation of a default object is `true`, changes to its spec are reverted."""
-MANAGER_USER = "system:kube-controller-manager"
 EXEMPT = "exempt"
 CATCH_ALL = "catch-all"
 MANDATORY = (EXEMPT, CATCH_ALL)
@@ -59,8 +60,8 @@ def _everything(subjects: list[Obj]) -> Obj:
 
 _MANAGER = _users(MANAGER_USER)
 _SCHEDULER = _users("system:kube-scheduler")
-_EVERYBODY = _groups("system:unauthenticated", "system:authenticated")
-_NODES = _groups("system:nodes")
+_EVERYBODY = _groups("system:unauthenticated", AUTHENTICATED_GROUP)
+_NODES = _groups(NODE_GROUP)
 _SYSTEM_ACCOUNTS = _system_accounts("*")
 _LEASES = _resources("get create update", "coordination.k8s.io", "leases")
 _PROBES = {
@@ -89,7 +90,7 @@ LEVELS = (
     _level(CATCH_ALL, shares=5, lendable=0),
 )
 SCHEMAS = (
-    _schema(EXEMPT, 1, EXEMPT, "", _everything(_groups("system:masters"))),
+    _schema(EXEMPT, 1, EXEMPT, "", _everything(_groups(ADMIN_GROUP))),
     _schema("probes", 2, EXEMPT, "", _PROBES),
     _schema("system-leader-election", 100, "leader-election", "ByUser", _SYSTEM_ELECTION),
     _schema("system-node-high", 400, "node-high", "ByUser", _HEARTBEATS),
@@ -97,7 +98,7 @@ SCHEMAS = (
     _schema("kube-controller-manager", 800, "workload-high", "ByNamespace", _everything(_MANAGER)),
     _schema("kube-scheduler", 800, "workload-high", "ByNamespace", _everything(_SCHEDULER)),
     _schema("kube-system-service-accounts", 900, "workload-high", "ByNamespace", _everything(_SYSTEM_ACCOUNTS)),
-    _schema("service-accounts", 9000, "workload-low", "ByUser", _everything(_groups("system:serviceaccounts"))),
+    _schema("service-accounts", 9000, "workload-low", "ByUser", _everything(_groups(ACCOUNTS_GROUP))),
     _schema("global-default", 9900, "global-default", "ByUser", _everything(_EVERYBODY)),
     _schema(CATCH_ALL, 10_000, CATCH_ALL, "ByUser", _everything(_EVERYBODY)),
 )

@@ -15,10 +15,11 @@ from windlass.api.http.context import PARENT
 from windlass.api.http.paths import CREATED_STREAMS
 from windlass.api.http.request import READ_VERBS, ApiRequest
 from windlass.api.http.response import LongBody
+from windlass.apimachinery.names import MANAGER_USER
 from windlass.apiserver.context import Server
-from windlass.auth.chain import ADMIN_GROUP
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass.serving.links import link_of
-from windlass_api.flowcontrol.defaults import CATCH_ALL, EXEMPT, MANAGER_USER
+from windlass_api.flowcontrol.defaults import CATCH_ALL, EXEMPT
 from windlass_api.flowcontrol.levels import Pool
 from windlass_api.flowcontrol.schemas import Classifier
 from windlass_api.flowcontrol.ticket import Ticket

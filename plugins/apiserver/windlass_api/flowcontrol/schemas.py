@@ -10,9 +10,8 @@ from typing import Any
 from windlass.aio.turns import Turns
 from windlass.api.config import ApiConfig
 from windlass.apimachinery.types import Obj
-from windlass.auth.chain import ACCOUNT_PREFIX
 from windlass.caches import transient
-from windlass.plugin.interfaces.authn import Attributes
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, Attributes
 from windlass.store.cache.watchcache import KindCache, WatchCache
 from windlass_api.flowcontrol.defaults import CATCH_ALL, EXEMPT, LEVELS, MANDATORY, SCHEMAS
 from windlass_api.flowcontrol.levels import Level

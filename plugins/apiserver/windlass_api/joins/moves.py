@@ -7,10 +7,11 @@ Node lists stays that Node's until it is lost: a running node forwards Service t
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.apimachinery.names import API_SERVER_USER
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, UserInfo
 from windlass.registry.options import Body, Patch, RequestContext, Target
 from windlass.registry.registry import Registry
-from windlass_api.certificates.api_hosts import API_SERVER_USER, is_control_plane
+from windlass_api.certificates.api_hosts import is_control_plane
 
 MERGE_PATCH = "application/merge-patch+json"
 Node = Mapping[str, Any]
@@ -36,6 +37,6 @@ async def set_addresses(nodes: Registry, node: Node, addresses: Collection[str])
         "metadata": {"resourceVersion": node["metadata"]["resourceVersion"]},
         "status": {"addresses": [*numeric, *names]},
     }
-    context = RequestContext(UserInfo(API_SERVER_USER, ("system:masters",)), manager="windlass")
+    context = RequestContext(UserInfo(API_SERVER_USER, (ADMIN_GROUP,)), manager="windlass")
     target = Target(nodes.kind, "", node["metadata"]["name"], "status")
     await nodes.patch(context, target, Patch(MERGE_PATCH, Body(patch)))

@@ -21,20 +21,20 @@ from windlass.api.http.response import ApiResponse, json_response
 from windlass.api.resources.endpoints import RawResource
 from windlass.api.resources.handler import creation_context
 from windlass.apimachinery.meta import annotations_of
-from windlass.apimachinery.names import validate_ip_address
+from windlass.apimachinery.names import API_SERVER_USER, validate_ip_address
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apiserver.context import Server
-from windlass.auth.revocation import NODE_PREFIX, record_issue, revocation_time
+from windlass.auth.revocation import record_issue, revocation_time
 from windlass.certificates import is_rotating
 from windlass.errors import AlreadyExistsError, ConflictError, FieldError, ForbiddenError, UnavailableError
+from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
 from windlass.registry.options import Body, RequestContext
 from windlass.registry.registry import Registry
 from windlass_api.certificates.api_hosts import (
-    API_SERVER_USER,
     RESERVED,
     HostSet,
     addresses_of,

@@ -8,11 +8,11 @@ created only if its managed fields show that nobody else can have created it.
 import re
 from collections.abc import Iterator
 
+from windlass.apimachinery.names import COMPOSE_VOLUME_LABEL
 from windlass.apimachinery.types import Obj
 from windlass.objects import annotations_of, labels_of
 from windlass_api.manifests.applyset import CREATED, PART_OF, Identity, short_hash
 
-_COMPOSE_VOLUME = "compose.windlass.dev/volume"
 _MOVED_FROM = "backup.windlass.dev/moved-from"
 """On a claim whose volume a move has replaced."""
 _EDITING_COMMAND = re.compile(r"(kubectl|windlass)-(annotate|cordon|edit|label|patch|rollout|scale|set)")
@@ -32,7 +32,7 @@ def is_recreated(obj: Obj) -> bool:
 
 def _is_restored_volume(obj: Obj) -> bool:
     """Return whether a restore or a move has replaced the claim of a Compose volume, which is still the project's."""
-    if _COMPOSE_VOLUME not in labels_of(obj):
+    if COMPOSE_VOLUME_LABEL not in labels_of(obj):
         return False
     source = (obj.get("spec") or {}).get("dataSourceRef") or {}
     return _MOVED_FROM in annotations_of(obj) or source.get("kind") == "VolumeBackup"

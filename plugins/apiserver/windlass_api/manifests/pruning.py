@@ -6,6 +6,7 @@ from contextlib import suppress
 
 import orjson
 
+from windlass.apimachinery.names import RETAINED
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.parsing.yamlparse import Position
 from windlass.apimachinery.scheme import Resource
@@ -35,7 +36,6 @@ from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
 
 HOLDS_DATA = "windlass.dev/holds-data"
-RETAINED = "windlass.dev/retained"
 
 
 class Pruner:

@@ -9,7 +9,8 @@ import falcon.asgi
 
 from windlass.api.http.request import ApiRequest
 from windlass.apiserver.context import Server
-from windlass.auth.revocation import NODE_PREFIX, check_certificate
+from windlass.auth.revocation import check_certificate
+from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass.serving.websocket import PEER_CERTIFICATE
 
 

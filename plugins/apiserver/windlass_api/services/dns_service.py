@@ -5,10 +5,11 @@ This happens once per start and only if the name is free, so an administrator ca
 
 from collections.abc import Sequence
 
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.apiserver.context import Server
 from windlass.errors import AlreadyExistsError, InvalidError, WindlassError
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.generic.create import create
 from windlass.registry.options import Body, RequestContext, Target
@@ -56,7 +57,7 @@ class DnsService:
             "metadata": {"name": NAME, "labels": {"k8s-app": NAME}, "annotations": {NODE_DNS: "true"}},
             "spec": {**address, "ipFamilyPolicy": "PreferDualStack", "ports": [dict(port) for port in PORTS]},
         }
-        context = RequestContext(UserInfo("system:apiserver", ("system:masters",)), manager="windlass-apiserver")
+        context = RequestContext(UserInfo(API_SERVER_USER, (ADMIN_GROUP,)), manager="windlass-apiserver")
         await create(self._backend, context, Target(kind, NAMESPACE, ""), Body(service))
 
 

@@ -16,7 +16,15 @@ from typing import Any
 
 from windlass.clock import Clock, parse_rfc3339, rfc3339
 from windlass.errors import UnauthorizedError
-from windlass.plugin.interfaces.authn import Attributes, Credentials, Decision, ObjectReader, Rules, UserInfo
+from windlass.plugin.interfaces.authn import (
+    AUTHENTICATED_GROUP,
+    Attributes,
+    Credentials,
+    Decision,
+    ObjectReader,
+    Rules,
+    UserInfo,
+)
 
 PATTERN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
 SECRET_TYPE = "bootstrap.kubernetes.io/token"  # noqa: S105 - no secret
@@ -105,7 +113,7 @@ class BootstrapTokenAuthenticator:
             raise UnauthorizedError(
                 f"the bootstrap token {identifier} has expired; create another with `windlass token create`"
             )
-        return UserInfo(USER_PREFIX + identifier, (GROUP, "system:authenticated"))
+        return UserInfo(USER_PREFIX + identifier, (GROUP, AUTHENTICATED_GROUP))
 
     def _is_current(self, expiration: str) -> bool:
         if not expiration:

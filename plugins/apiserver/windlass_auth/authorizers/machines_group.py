@@ -4,9 +4,9 @@ The reason is that machines run what this group specifies.
 """
 
 from windlass.apimachinery.types import Obj
-from windlass.auth.chain import ADMIN_GROUP, MACHINES_GROUP
+from windlass.auth.chain import MACHINES_GROUP
 from windlass.errors import ForbiddenError
-from windlass.plugin.interfaces.authn import UserInfo
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.options import Target
 

@@ -3,7 +3,16 @@
 An agent may access its own Node, Lease and pods and the objects they refer to, and read all Nodes.
 """
 
-from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
+from windlass.plugin.interfaces.authn import (
+    NODE_GROUP,
+    NODE_PREFIX,
+    Attributes,
+    Decision,
+    ObjectReader,
+    Rules,
+    UserInfo,
+)
 from windlass_auth.authorizers.node_devices import authorize_devices
 from windlass_auth.authorizers.node_references import is_referenced
 from windlass_auth.authorizers.node_storage import (
@@ -15,9 +24,6 @@ from windlass_auth.authorizers.node_storage import (
     selected,
 )
 
-NODE_GROUP = "system:nodes"
-NODE_PREFIX = "system:node:"
-LEASE_NAMESPACE = "kube-node-lease"
 ALLOWED = Decision(True)
 READ_VERBS = frozenset({"get", "list", "watch"})
 UNRESTRICTED = {
@@ -119,7 +125,7 @@ def _own_record(attributes: Attributes, node: str) -> Decision:
 
     A create has no name in its path, so NodeRestriction checks it.
     """
-    namespace = LEASE_NAMESPACE if attributes.resource == "leases" else ""
+    namespace = NODE_LEASE_NAMESPACE if attributes.resource == "leases" else ""
     own = attributes.namespace == namespace and (attributes.name == node or attributes.verb == "create")
     if own and attributes.verb in ("get", "create", "update", "patch", "delete"):
         return ALLOWED

@@ -4,8 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from windlass.apis.resources import CLUSTERROLEBINDINGS, ROLEBINDINGS
-from windlass.auth.chain import ACCOUNT_PREFIX
-from windlass.plugin.interfaces.authn import Decision, ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, Decision, ObjectReader, UserInfo
 from windlass_auth.rbac.v1 import ACCOUNT
 
 BINDINGS = (CLUSTERROLEBINDINGS.qualified, ROLEBINDINGS.qualified)

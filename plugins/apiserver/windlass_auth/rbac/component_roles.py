@@ -5,6 +5,7 @@ Windlass does not use them. Charts bind to them, and kube-controller-manager and
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from windlass.apimachinery.names import MANAGER_USER
 from windlass.apimachinery.types import Obj
 from windlass_auth.rbac.builders import EVENTS, READ, SYSTEM, account, binding, role, rule, subject
 from windlass_auth.rbac.controller_roles import CONTROLLER_ROLES
@@ -30,7 +31,7 @@ CLUSTER_ROLES: Mapping[str, Sequence[Obj]] = {
     ),
     "system:heapster": (rule(READ, "", "events namespaces nodes pods"), rule(READ, "extensions", "deployments")),
     "system:kube-aggregator": (rule(READ, "", "endpoints services"),),
-    "system:kube-controller-manager": (
+    MANAGER_USER: (
         EVENTS,
         rule("create", "coordination.k8s.io", "leases"),
         rule("get update", "coordination.k8s.io", "leases", "kube-controller-manager"),
@@ -119,10 +120,10 @@ ROLES: Mapping[tuple[str, str], Sequence[Obj]] = {
     (SYSTEM, "system:controller:cloud-provider"): (rule("create get list watch", "", "configmaps"),),
     (SYSTEM, "system:controller:token-cleaner"): (rule("delete get list watch", "", "secrets"), EVENTS),
 }
-MANAGER = subject("User", "system:kube-controller-manager")
+MANAGER = subject("User", MANAGER_USER)
 SCHEDULER = subject("User", "system:kube-scheduler")
 SUBJECTS: Mapping[str, Sequence[Obj]] = {
-    "system:kube-controller-manager": (MANAGER,),
+    MANAGER_USER: (MANAGER,),
     "system:kube-dns": (account("kube-dns"),),
     "system:kube-scheduler": (SCHEDULER,),
     "system:node": (),

@@ -9,7 +9,9 @@ They are ordinary objects. Each start of an API server restores their missing ru
 from collections.abc import Iterator, Mapping, Sequence
 
 from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.apimachinery.names import ACCOUNTS_GROUP
 from windlass.apimachinery.types import Obj
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, AUTHENTICATED_GROUP
 from windlass_auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass_auth.rbac.builders import (
     AUTOUPDATE,
@@ -161,13 +163,13 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
 AGGREGATED_ROLES = {"view": ("edit",), "edit": ("admin",), "admin": ()}
 """The aggregated roles, and the roles that aggregate them in turn."""
 SUBJECTS = {
-    "cluster-admin": ("system:masters",),
-    "system:basic-user": ("system:authenticated",),
-    "system:discovery": ("system:authenticated",),
+    "cluster-admin": (ADMIN_GROUP,),
+    "system:basic-user": (AUTHENTICATED_GROUP,),
+    "system:discovery": (AUTHENTICATED_GROUP,),
     "system:monitoring": ("system:monitoring",),
-    "system:public-info-viewer": ("system:authenticated", "system:unauthenticated"),
-    "system:service-account-issuer-discovery": ("system:serviceaccounts",),
-    "windlass:manifests": ("system:authenticated",),
+    "system:public-info-viewer": (AUTHENTICATED_GROUP, "system:unauthenticated"),
+    "system:service-account-issuer-discovery": (ACCOUNTS_GROUP,),
+    "windlass:manifests": (AUTHENTICATED_GROUP,),
 }
 """Groups that are bound to the role of that name."""
 

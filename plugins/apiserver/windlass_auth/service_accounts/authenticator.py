@@ -8,22 +8,19 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.meta import labels_of
-from windlass.auth.chain import ACCOUNT_PREFIX
+from windlass.apimachinery.names import ACCOUNTS_GROUP, LEGACY_ISSUER
 from windlass.caches import transient
 from windlass.errors import UnauthorizedError, UnavailableError
-from windlass.plugin.interfaces.authn import Credentials, ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, AUTHENTICATED_GROUP, Credentials, ObjectReader, UserInfo
 from windlass_auth.service_accounts.tokens import (
     CLAIMS,
     LEGACY_CLAIMS,
-    LEGACY_ISSUER,
     Claims,
     NotOursError,
     ServiceAccountTokens,
     signer_of,
 )
 
-ALL_ACCOUNTS = "system:serviceaccounts"
-AUTHENTICATED = "system:authenticated"
 EXTRA = "authentication.kubernetes.io"
 BOUND = {"pod": "pods", "secret": "secrets", "node": "nodes"}
 INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
@@ -105,7 +102,7 @@ class ServiceAccountAuthenticator:
             # The node in a pod's token is only informative: the token's validity depends on the pod.
             if isinstance(bound, dict) and not (key == "node" and "pod" in private):
                 self._check_live(resource, "" if key == "node" else namespace, bound)
-        groups = (ALL_ACCOUNTS, f"{ALL_ACCOUNTS}:{namespace}", AUTHENTICATED)
+        groups = (ACCOUNTS_GROUP, f"{ACCOUNTS_GROUP}:{namespace}", AUTHENTICATED_GROUP)
         return UserInfo(
             str(claims["sub"]), groups, str(account.get("uid") or ""), _extra(claims, private), valid_audiences
         )

@@ -3,6 +3,7 @@
 A token names the UID of its account. So a deleted account can come back for its pods, with another UID.
 """
 
+from windlass.apimachinery.names import ACCOUNT_TOKEN_TYPE
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import SECRETS, SERVICEACCOUNTS
 from windlass.plugin.interfaces.restore import Restore
@@ -44,4 +45,4 @@ def _replace_uids(restore: Restore, present: StoredObjects) -> None:
 
 
 def _has_token(secret: ObjView) -> bool:
-    return secret.get("type") == "kubernetes.io/service-account-token"
+    return secret.get("type") == ACCOUNT_TOKEN_TYPE

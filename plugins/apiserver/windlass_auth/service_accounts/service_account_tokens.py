@@ -16,20 +16,21 @@ from windlass.api.http.response import ApiResponse, json_response
 from windlass.api.resources.endpoints import RawSubresource, kinds_with
 from windlass.api.resources.handler import context_of
 from windlass.apimachinery.decoding.nulls import with_nulls
+from windlass.apimachinery.names import LEGACY_ISSUER
 from windlass.apimachinery.types import Obj
 from windlass.apiserver.context import Server
 from windlass.auth.service_accounts.algorithm import ALGORITHM
 from windlass.clock import rfc3339
 from windlass.errors import BadRequestError, ConflictError, FieldError, ForbiddenError, NotFoundError
-from windlass.plugin.interfaces.authn import ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import NODE_PREFIX, ObjectReader, UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.errors import conflict, invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
 from windlass.registry.generic.decoding import decode_body
 from windlass.registry.options import RequestContext, Target
 from windlass.registry.registry import Registry
-from windlass_auth.authorizers.node_authorizer import NODE_PREFIX, is_node
-from windlass_auth.service_accounts.tokens import LEGACY_ISSUER, ServiceAccountTokens
+from windlass_auth.authorizers.node_authorizer import is_node
+from windlass_auth.service_accounts.tokens import ServiceAccountTokens
 from windlass_kinds.authentication.tokens import TOKEN_REQUESTS
 
 MIN_SECONDS = 600

@@ -9,10 +9,12 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from windlass.apimachinery.names import LEGACY_ISSUER
 from windlass.auth.service_accounts.algorithm import ALGORITHM
 from windlass.certificates import Reloader
 from windlass.clock import Clock
 from windlass.errors import UnauthorizedError
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX
 
 if TYPE_CHECKING:
     from windlass.auth.service_accounts.keys import SigningKeys
@@ -20,8 +22,6 @@ if TYPE_CHECKING:
 DEFAULT_ISSUER = "https://kubernetes.default.svc.cluster.local"
 EXTENDED_SECONDS = 365 * 24 * 3600
 """As in Kubernetes, for programs that read their token only once. It still expires with its pod."""
-LEGACY_ISSUER = "kubernetes/serviceaccount"
-"""The issuer of the tokens in Secrets. They have neither an audience nor an expiry."""
 LEGACY_CLAIMS = "kubernetes.io/serviceaccount/"
 CLAIMS = "kubernetes.io"
 REQUIRED = ("exp", "iat", "nbf", "iss", "sub", "aud")
@@ -77,7 +77,7 @@ class ServiceAccountTokens:
             "jti": str(uuid.uuid4()),
             CLAIMS: {"namespace": namespace, **private} | ({"warnafter": now + seconds} if extended else {}),
             "nbf": now,
-            "sub": f"system:serviceaccount:{namespace}:{name}",
+            "sub": f"{ACCOUNT_PREFIX}{namespace}:{name}",
         }
         return _sign(claims, self.keys.newest if "pod" in private else self.keys), now + seconds
 
@@ -90,7 +90,7 @@ class ServiceAccountTokens:
             "service-account.uid": uid,
         }
         claims = {LEGACY_CLAIMS + key: value for key, value in private.items()}
-        claims |= {"iss": LEGACY_ISSUER, "sub": f"system:serviceaccount:{namespace}:{name}"}
+        claims |= {"iss": LEGACY_ISSUER, "sub": f"{ACCOUNT_PREFIX}{namespace}:{name}"}
         return _sign(claims, self.keys)
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> Claims:

@@ -1,6 +1,7 @@
 """Public rules of PersistentVolumes, claims, StorageClasses, attachments and snapshots."""
 
 from windlass.apimachinery.meta import annotations_of as annotations
+from windlass.apimachinery.names import OUT_OF_SERVICE
 from windlass_kinds.core.v1.volumes.access_modes import BETA_CLASS, storage_class_of
 from windlass_kinds.core.v1.volumes.annotations import (
     BIND_COMPLETED,
@@ -40,7 +41,6 @@ from windlass_kinds.rules.claimed_volumes import (
     storage_of,
 )
 from windlass_kinds.rules.remote_volumes import (
-    OUT_OF_SERVICE,
     REMOTE_CLASS,
     has_remote_data,
     holder_of,

@@ -2,11 +2,12 @@
 
 from copy import deepcopy
 
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import LEASES, NODES
 from windlass.plugin.interfaces.restore import Restore
 
-LEASE_NAMESPACES = ("kube-node-lease", "kube-system", "kube-public")
+LEASE_NAMESPACES = (NODE_LEASE_NAMESPACE, "kube-system", "kube-public")
 OWN_DOMAINS = (".kubernetes.io", ".windlass.dev")
 """Labels, annotations and taints in them have a machine's keys, role and health."""
 

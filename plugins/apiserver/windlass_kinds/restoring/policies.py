@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 
 from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import ObjView
 from windlass.apis import resources
 from windlass.plugin.interfaces.restore import Restore
 from windlass_kinds.core.v1.services import node_dns
 from windlass_kinds.rules.policy_dns import ENFORCE
-from windlass_kinds.rules.policy_peers import COMPOSE_PROJECT
 
 SEE = "(see --allow-revoked-access)"
 POLICIES_AND_BINDINGS = (
@@ -57,7 +57,7 @@ def _keep_dns_enforced(restore: Restore, current: ObjView) -> None:
 
 def _is_independent(policy: ObjView) -> bool:
     """Return False for a policy that was generated with a workload, and so goes back with it."""
-    return COMPOSE_PROJECT not in labels_of(policy) and not policy["metadata"].get("ownerReferences")
+    return COMPOSE_PROJECT_LABEL not in labels_of(policy) and not policy["metadata"].get("ownerReferences")
 
 
 def keep_admission_policies(restore: Restore) -> None:

@@ -9,6 +9,7 @@ from copy import deepcopy
 import orjson
 
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.names import IS_DEFAULT_CLASS
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, SECRETS, STORAGECLASSES
 from windlass.objects import get_controller_of, is_being_deleted
@@ -19,7 +20,6 @@ from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, PROVISIONED_B
 from windlass_kinds.restoring.pods import start_again
 from windlass_kinds.rules.claimed_volumes import claims_of
 from windlass_kinds.rules.remote_volumes import secret_of_class
-from windlass_kinds.rules.storage_classes import IS_DEFAULT
 from windlass_kinds.rules.volume_matching import claim_ref
 
 POLICY = "persistentVolumeReclaimPolicy"
@@ -235,7 +235,7 @@ def _keep_classes(restore: Restore, present: StoredObjects) -> None:
         if not is_same:
             storage_class = deepcopy(current)
             annotations = storage_class["metadata"].setdefault("annotations", {})
-            annotations[IS_DEFAULT] = annotations_of(former).get(IS_DEFAULT, "false")
+            annotations[IS_DEFAULT_CLASS] = annotations_of(former).get(IS_DEFAULT_CLASS, "false")
             restore.objects.put(STORAGECLASSES, storage_class)
             kept.append(name)
         namespace, secret_name = secret_of_class(current)

@@ -1,7 +1,7 @@
 """The names of storage that is on a node's own disk."""
 
-HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
-"""The built-in provisioner of plain directories."""
+from windlass.apimachinery.names import HOSTPATH_PROVISIONER
+
 LOCAL_PROVISIONERS = (HOSTPATH_PROVISIONER, "windlass.dev/loop")
 """The built-in provisioners whose volumes only one node can mount."""
 NEEDS_LOCAL = "volume.windlass.dev/needs-local"

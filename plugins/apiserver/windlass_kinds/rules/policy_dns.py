@@ -11,9 +11,9 @@ from ipaddress import ip_address, ip_network
 from typing import ClassVar
 
 from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import ObjView
-from windlass_kinds.rules.policy_peers import COMPOSE_PROJECT
 
 ENFORCE = "windlass.dev/enforce-policies"
 PORT = 53
@@ -42,7 +42,7 @@ class DnsPeer:
     def needs_warning(self, policy: ObjView) -> bool:
         """Return whether to warn if a policy does not block DNS: a user wrote it, and the annotation is undecided."""
         is_decided = annotations_of(self.service).get(ENFORCE) in ("true", "false")
-        return not is_decided and COMPOSE_PROJECT not in labels_of(policy)
+        return not is_decided and COMPOSE_PROJECT_LABEL not in labels_of(policy)
 
     def is_allowed_by(self, policy: ObjView, protocol: str = "UDP") -> bool:
         """Return whether one of a policy's egress rules allows queries."""

@@ -15,8 +15,6 @@ POLICY_LABEL = "networking.windlass.dev/policy-uid"
 """On an EndpointSlice: the NetworkPolicy whose peer it lists."""
 PEER_LABEL = "networking.windlass.dev/peer"
 """On an EndpointSlice: the peer that it lists."""
-COMPOSE_PROJECT = "compose.windlass.dev/project"
-"""On a NetworkPolicy: the Compose project for which it was generated."""
 
 
 @dataclass(frozen=True)

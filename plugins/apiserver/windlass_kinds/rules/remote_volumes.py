@@ -1,6 +1,7 @@
 """Which volumes belong to no node, and which are granted to one node at a time. Pure."""
 
 from windlass.apimachinery.meta import annotations_of, is_ready
+from windlass.apimachinery.names import OUT_OF_SERVICE
 from windlass.apimachinery.types import ObjView
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESPACE
 from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, MADE_BY_NODE
@@ -10,8 +11,6 @@ REMOTE_CLASS = "volume.windlass.dev/remote-class"
 """A VolumeSnapshotContent annotation: the StorageClass of its volume, if that is remote."""
 SECRET_CLASS = "volume.windlass.dev/secret-class"  # noqa: S105 - a key
 """An annotation of a volume or snapshot content: its StorageClass, if that names a Secret."""
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
-"""The taint with which an operator confirms that a node is powered off."""
 SHARED_MODES = frozenset({"ReadOnlyMany", "ReadWriteMany"})
 NODE_KEYS = ("kubernetes.io/hostname", "metadata.name")
 

@@ -4,12 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass.apimachinery.meta import annotations_of
-
-IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
-IS_DEFAULT_BETA = "storageclass.beta.kubernetes.io/is-default-class"
+from windlass.apimachinery.names import IS_DEFAULT_CLASS, IS_DEFAULT_CLASS_BETA
 
 
 def is_default_class(obj: Mapping[str, Any]) -> bool:
     """Return whether claims that name no class get this one."""
     annotations = annotations_of(obj)
-    return any(annotations.get(key) == "true" for key in (IS_DEFAULT, IS_DEFAULT_BETA))
+    return any(annotations.get(key) == "true" for key in (IS_DEFAULT_CLASS, IS_DEFAULT_CLASS_BETA))

@@ -1,5 +1,6 @@
 """The plugin `windlass-kinds-snapshot`: volume snapshots, their contents and their classes."""
 
+from windlass.apimachinery.names import HOSTPATH_PROVISIONER
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.initial_objects import initial_objects_hook
 from windlass_kinds.registration import hook, kinds_hook
@@ -9,7 +10,7 @@ DEFAULT_CLASS = {
     "apiVersion": "snapshot.storage.k8s.io/v1",
     "kind": "VolumeSnapshotClass",
     "metadata": {"name": "standard", "annotations": {IS_DEFAULT: "true"}},
-    "driver": "windlass.dev/hostpath",
+    "driver": HOSTPATH_PROVISIONER,
     "deletionPolicy": "Delete",
 }
 

@@ -1,16 +1,16 @@
 """The plugin `windlass-kinds-storage`: StorageClasses, VolumeAttachments and the CSI kinds."""
 
+from windlass.apimachinery.names import HOSTPATH_PROVISIONER, IS_DEFAULT_CLASS
 from windlass.apis.resources import CSINODES, CSISTORAGECAPACITIES, VOLUMEATTACHMENTS
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.initial_objects import initial_objects_hook
 from windlass_kinds.registration import hook, kinds_hook
-from windlass_kinds.rules.storage_classes import IS_DEFAULT
 
 DEFAULT_CLASS = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
-    "metadata": {"name": "standard", "annotations": {IS_DEFAULT: "true"}},
-    "provisioner": "windlass.dev/hostpath",
+    "metadata": {"name": "standard", "annotations": {IS_DEFAULT_CLASS: "true"}},
+    "provisioner": HOSTPATH_PROVISIONER,
     "reclaimPolicy": "Delete",
     "volumeBindingMode": "WaitForFirstConsumer",
     "allowVolumeExpansion": True,

@@ -10,6 +10,7 @@ from functools import partial
 import click
 
 from windlass import ApiError, ConflictError, ForbiddenError, NotFoundError, Obj, WindlassError
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apis.resources import DAEMONSETS, NODES, PERSISTENTVOLUMES, PODS
 from windlass.cli.terminal import escaped
 from windlass.cli.toolkit.command import dry_run_option, report
@@ -23,7 +24,6 @@ from windlass_kinds.objects.volumes import awaited_uploads, claim_ref, claims_of
 
 RETRY_SECONDS = 5.0
 POLL_SECONDS = 1.0
-MIRROR = "kubernetes.io/config.mirror"
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +91,7 @@ def _name(pod: Obj) -> str:
 
 def _check_guards(scope: Scope, node: str, pods: Sequence[Obj], lifted: set[Guard]) -> list[Obj]:
     """Return the pods to evict. Raises WindlassError, before any eviction, if a guard applies that is not lifted."""
-    pods = [pod for pod in pods if MIRROR not in annotations_of(pod)]
+    pods = [pod for pod in pods if MIRROR_ANNOTATION not in annotations_of(pod)]
     guarded: dict[Guard, list[str]] = defaultdict(list)
     for pod in pods:
         for guard in _guards_of(scope, pod):

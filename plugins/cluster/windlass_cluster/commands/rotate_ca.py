@@ -14,6 +14,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.cli.questions import confirm, is_interactive
 from windlass.cli.sudo import home_directory
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass_cluster.commands.ensemble import load_control_plane
 from windlass_cluster.commands.token import with_admin_client
 from windlass_cluster.rotation import api_objects
@@ -166,7 +167,7 @@ def sign(request: Path, days: int, data_dir: DataDir) -> None:
     try:
         pem = request.read_bytes()
         user, groups = subject_of(pem)
-        if "system:masters" in groups:
+        if ADMIN_GROUP in groups:
             raise RotationError(f"{request} requests the group system:masters; bind the user to cluster-admin instead")
         certificate = CertificateAuthority(staging.directory).certify_request(pem, ["client auth"], timedelta(days))
     except ValueError as error:

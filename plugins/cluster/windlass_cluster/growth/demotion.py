@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.apimachinery.types import Obj
 from windlass.auth.pki import certificate_key_hash
-from windlass.auth.revocation import NODE_PREFIX
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.control_plane import GRACE_SECONDS
@@ -23,10 +23,10 @@ from windlass.cli.local.identities import write_user_kubeconfig
 from windlass.cli.local.output import report, warn
 from windlass.client.failover import SELECTOR, servers_of
 from windlass.errors import ConfigError, WindlassError
+from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass.serving.api_servers import MEMORY, remembered_servers
 from windlass.store.marker import MARKER_FILE
 from windlass.store.zookeeper.url import ENVIRONMENT
-from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_auth.ingress import INGRESS_NODE_ROLE
 from windlass_cluster.api import Api, error_message
 from windlass_cluster.cluster import Cluster

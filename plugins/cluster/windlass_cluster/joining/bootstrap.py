@@ -21,6 +21,7 @@ from urllib.parse import quote, urlsplit
 
 import yaml
 
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.auth.kubeconfig import write_kubeconfig
 from windlass.auth.pki import (
     CertificateAuthority,
@@ -34,8 +35,9 @@ from windlass.cli.local.api import OTHER_CA, admin_context, fetch
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
 from windlass.errors import ConfigError, WindlassError
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass.tls import client_context, unverified_context
-from windlass_api.certificates.api_hosts import API_SERVER_USER, RESERVED
+from windlass_api.certificates.api_hosts import RESERVED
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
@@ -236,7 +238,7 @@ class Joining:
             has_key = (data_dir.pki / "ca.key").exists() and (data_dir.pki / "ca.crt").read_bytes() == authority
             if RESERVED not in str(error) or not has_key:
                 raise
-        identity = CertificateRequest(API_SERVER_USER, ("system:masters",))
+        identity = CertificateRequest(API_SERVER_USER, (ADMIN_GROUP,))
         context = client_context(authority)
         context.load_cert_chain(*CertificateAuthority(data_dir.pki).issue("apiserver-kubelet-client", identity))
         return self._request(JOIN_PATH, context, body, with_token=True, fixes=JOIN_FIXES)

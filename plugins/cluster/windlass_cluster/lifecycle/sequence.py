@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NoReturn
 from urllib.parse import urlsplit
 
 from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.control_plane import (
@@ -24,7 +25,6 @@ from windlass.cli.local.output import report, warn
 from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.local.ready import wait_until
 from windlass.errors import ConfigError, WindlassError
-from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_cluster.api import Api, error_message, other_servers, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import host_network, simulated

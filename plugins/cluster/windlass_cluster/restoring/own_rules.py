@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from windlass.apimachinery.names import ROOT_CA
 from windlass.apimachinery.types import ObjView
 from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS, CONFIGMAPS, PERSISTENTVOLUMES, SECRETS, SERVICES
 from windlass.clock import SystemClock, rfc3339
@@ -13,8 +14,6 @@ from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE
 from windlass_cluster.rotation.api_objects import AGGREGATION_SETTINGS, is_waiting
 from windlass_cluster.volumes import CLAIM_NAMES
 from windlass_hostlib import encryption
-
-ROOT_CA = "kube-root-ca.crt"
 
 
 def keep(restore: Restore) -> None:

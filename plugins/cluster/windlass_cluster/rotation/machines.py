@@ -14,6 +14,7 @@ from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.certificates import write_private
 from windlass.cli.local.api import fetch
 from windlass.client import Client
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass.tls import client_context
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
@@ -136,6 +137,6 @@ def _client_context(folders: Sequence[Path], scratch_parent: Path) -> ssl.SSLCon
     with TemporaryDirectory(dir=scratch_parent) as scratch:
         for name in ("ca.crt", "ca.key"):
             write_private(Path(scratch, name), (folders[0] / name).read_bytes())
-        request = CertificateRequest("windlass:rotation", ("system:masters",))
+        request = CertificateRequest("windlass:rotation", (ADMIN_GROUP,))
         context.load_cert_chain(*CertificateAuthority(Path(scratch)).issue("client", request))
     return context

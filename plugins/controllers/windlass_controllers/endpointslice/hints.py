@@ -11,11 +11,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.objects import annotations_of, cpu_millis, is_condition_true, labels_of
 from windlass_controllers.endpointslice.desired import ZONE, Desired
 
 MODE_ANNOTATIONS = ("service.kubernetes.io/topology-aware-hints", "service.kubernetes.io/topology-mode")
-CONTROL_PLANE_LABELS = frozenset({"node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"})
+CONTROL_PLANE_LABELS = frozenset({CONTROL_PLANE_LABEL, "node-role.kubernetes.io/master"})
 MAX_LOAD = 1.2
 """No hints are set if an endpoint would get more than this multiple of an even share, as in Kubernetes."""
 

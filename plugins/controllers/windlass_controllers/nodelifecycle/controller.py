@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from windlass import NotFoundError, Obj
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.clock import housekeeping, rfc3339
 from windlass.controllers.keyed import KeyedController
@@ -29,7 +30,6 @@ from windlass_controllers.nodelifecycle.plan import (
     ready_status,
 )
 
-LEASE_NAMESPACE = "kube-node-lease"
 CHECK_SECONDS = 5.0
 CONFIRMED_SECONDS = 1.0
 """How long a read of a Node justifies marking its pods. On a slow API server, it may recover before the last one."""
@@ -66,7 +66,7 @@ class NodeLifecycleController(KeyedController):
 
     def _on_lease(self, lease: Obj) -> list[str]:
         name = lease["metadata"]["name"]
-        node = self._nodes.get("", name) if lease["metadata"]["namespace"] == LEASE_NAMESPACE else None
+        node = self._nodes.get("", name) if lease["metadata"]["namespace"] == NODE_LEASE_NAMESPACE else None
         if node is None:
             return []
         renewed = _renew_time(lease)
@@ -91,7 +91,7 @@ class NodeLifecycleController(KeyedController):
         """Return the seconds since the Lease last changed, or the node's status if it has no Lease."""
         name = node["metadata"]["name"]
         now = self._clock.monotonic()
-        lease = self._leases.get(LEASE_NAMESPACE, name)
+        lease = self._leases.get(NODE_LEASE_NAMESPACE, name)
         beat = _renew_time(lease)
         if lease is None:
             conditions = (node.get("status") or {}).get("conditions") or ()
@@ -104,9 +104,9 @@ class NodeLifecycleController(KeyedController):
 
     async def _is_renewed(self, name: str) -> bool:
         """Return whether the API server has a recent renewal that the cache lacks. Raises ApiError."""
-        cached = _renew_time(self._leases.get(LEASE_NAMESPACE, name))
+        cached = _renew_time(self._leases.get(NODE_LEASE_NAMESPACE, name))
         try:
-            lease = await self._client.get(LEASES, name, LEASE_NAMESPACE)
+            lease = await self._client.get(LEASES, name, NODE_LEASE_NAMESPACE)
         except NotFoundError:
             return False
         renewed = _renew_time(lease)
@@ -118,7 +118,7 @@ class NodeLifecycleController(KeyedController):
         return now - self._read.get(name, ("", -math.inf))[1] <= grace_period(lease)
 
     async def _check_heartbeat(self, node: Obj) -> Obj:
-        grace_seconds = grace_period(self._leases.get(LEASE_NAMESPACE, node["metadata"]["name"]))
+        grace_seconds = grace_period(self._leases.get(NODE_LEASE_NAMESPACE, node["metadata"]["name"]))
         conditions = plan_unknown_conditions(
             node, self._heartbeat_age_seconds(node), rfc3339(self._clock.now()), grace_seconds
         )

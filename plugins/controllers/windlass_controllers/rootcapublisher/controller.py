@@ -1,6 +1,7 @@
 """Publishes the cluster's CA certificate in every namespace, so that pods can verify the API server."""
 
 from windlass import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError, Obj
+from windlass.apimachinery.names import ROOT_CA
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES
 from windlass.client import own_key
 from windlass.controllers.keyed import KeyedController
@@ -8,7 +9,6 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.serviceaccount.controller import is_active, namespace_key
 
-NAME = "kube-root-ca.crt"
 KEY = "ca.crt"
 DESCRIPTION = (
     "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the "
@@ -25,7 +25,7 @@ class RootCaPublisher(KeyedController):
         super().__init__("root-ca-certificate-publisher", context)
         self._certificate = context.root_ca
         self._namespaces = context.informers.informer(NAMESPACES)
-        self._published = context.informers.informer(CONFIGMAPS, field_selector=f"metadata.name={NAME}")
+        self._published = context.informers.informer(CONFIGMAPS, field_selector=f"metadata.name={ROOT_CA}")
         self.loop.feed(self._namespaces, own_key)
         self.loop.feed(self._published, namespace_key)
 
@@ -39,7 +39,7 @@ class RootCaPublisher(KeyedController):
         """Create one namespace's ConfigMap, or revert changes to it."""
         if not self._certificate or not is_active(self._namespaces.get("", namespace)):
             return None
-        found = self._published.get(namespace, NAME)
+        found = self._published.get(namespace, ROOT_CA)
         data = {KEY: self._certificate}
         try:
             if found is None:
@@ -54,5 +54,5 @@ class RootCaPublisher(KeyedController):
 
     def _config_map(self, namespace: str) -> Obj:
         annotations = {"kubernetes.io/description": DESCRIPTION}
-        metadata = {"name": NAME, "namespace": namespace, "annotations": annotations}
+        metadata = {"name": ROOT_CA, "namespace": namespace, "annotations": annotations}
         return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {KEY: self._certificate}}

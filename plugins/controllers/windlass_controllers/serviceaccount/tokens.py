@@ -3,17 +3,17 @@
 import base64
 
 from windlass import NotFoundError, Obj
+from windlass.apimachinery.names import (
+    ACCOUNT_NAME_ANNOTATION,
+    ACCOUNT_TOKEN_TYPE,
+    ACCOUNT_UID_ANNOTATION,
+    LEGACY_ISSUER,
+)
 from windlass.apis.resources import SECRETS, SERVICEACCOUNTS
 from windlass.client import own_key, split_key
 from windlass.controllers.keyed import KeyedController
 from windlass.objects import annotations_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-
-TYPE = "kubernetes.io/service-account-token"
-ACCOUNT_NAME = "kubernetes.io/service-account.name"
-ACCOUNT_UID = "kubernetes.io/service-account.uid"
-SECRET_AUDIENCE = "kubernetes/serviceaccount"  # noqa: S105 - the name of an audience
-"""A TokenRequest for this audience returns a token that is valid for as long as the Secret contains it."""
 
 
 class TokenController(KeyedController):
@@ -22,7 +22,7 @@ class TokenController(KeyedController):
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("serviceaccount-token", context)
         self._certificate = context.root_ca
-        self._secrets = context.informers.informer(SECRETS, field_selector=f"type={TYPE}")
+        self._secrets = context.informers.informer(SECRETS, field_selector=f"type={ACCOUNT_TOKEN_TYPE}")
         self._accounts = context.informers.informer(SERVICEACCOUNTS)
         self.loop.feed(self._secrets, own_key)
         self.loop.feed(self._accounts, self._secrets_of)
@@ -31,7 +31,9 @@ class TokenController(KeyedController):
         namespace = account["metadata"]["namespace"]
         name = account["metadata"]["name"]
         secrets = [
-            secret for secret in self._secrets.list(namespace) if annotations_of(secret).get(ACCOUNT_NAME) == name
+            secret
+            for secret in self._secrets.list(namespace)
+            if annotations_of(secret).get(ACCOUNT_NAME_ANNOTATION) == name
         ]
         return [key for secret in secrets for key in own_key(secret)]
 
@@ -57,8 +59,8 @@ class TokenController(KeyedController):
         """Return the Secret's account. Only the API server can confirm that there is none: the cache may be behind."""
         namespace = secret["metadata"]["namespace"]
         annotations = annotations_of(secret)
-        name = annotations.get(ACCOUNT_NAME, "")
-        uid = annotations.get(ACCOUNT_UID)
+        name = annotations.get(ACCOUNT_NAME_ANNOTATION, "")
+        uid = annotations.get(ACCOUNT_UID_ANNOTATION)
         account = self._accounts.get(namespace, name)
         if account is None or (uid and uid != account["metadata"]["uid"]):
             # the annotation is not validated
@@ -74,14 +76,14 @@ class TokenController(KeyedController):
         if self._certificate:
             data["ca.crt"] = _encoded(self._certificate)
         if not data.get("token"):
-            spec = {"audiences": [SECRET_AUDIENCE], "boundObjectRef": {"kind": "Secret", "name": metadata["name"]}}
+            spec = {"audiences": [LEGACY_ISSUER], "boundObjectRef": {"kind": "Secret", "name": metadata["name"]}}
             request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
             issued = await self._client.create(
                 SERVICEACCOUNTS, request, metadata["namespace"], subresource="token", name=account["metadata"]["name"]
             )
             data["token"] = _encoded(issued["status"]["token"])
         if data != before:
-            annotations = {**annotations_of(secret), ACCOUNT_UID: account["metadata"]["uid"]}
+            annotations = {**annotations_of(secret), ACCOUNT_UID_ANNOTATION: account["metadata"]["uid"]}
             await self._client.update(
                 SECRETS, {**secret, "metadata": {**metadata, "annotations": annotations}, "data": data}
             )

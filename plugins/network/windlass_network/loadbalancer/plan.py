@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from windlass import ObjView
 from windlass.apimachinery.meta import is_ready, key_of
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.objects import labels_of, validate_ip_address
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, balancer_records
 from windlass_network.loadbalancer.sharing import requested_addresses
@@ -18,7 +19,6 @@ STANDBYS = 2
 SERVICE_LABEL = "kubernetes.io/service-name"
 API_ADDRESS_CLASS = "windlass.dev/api-address"
 """The class of the Service that `windlass up --api-address` creates. Its address is in no pool."""
-CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 
 
 class Pool(NamedTuple):
@@ -168,7 +168,7 @@ def _nodes_with_endpoints(slices: Iterable[ObjView]) -> set[str]:
 
 def _can_announce(node: ObjView, service: ObjView) -> bool:
     labels = labels_of(node)
-    is_allowed = CONTROL_PLANE in labels if is_api_address(service) else EXCLUDED not in labels
+    is_allowed = CONTROL_PLANE_LABEL in labels if is_api_address(service) else EXCLUDED not in labels
     return is_allowed and not node["metadata"].get("deletionTimestamp") and is_ready(node)
 
 

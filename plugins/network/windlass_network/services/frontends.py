@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from windlass import ObjView
 from windlass.apimachinery.meta import namespaced_name
+from windlass.apimachinery.names import HOST_ADDRESS, SOURCE_RANGES
 from windlass.objects import annotations_of, canonical_ip, validate_cidr
 from windlass.plugin.interfaces.proxy import (
     NODE_ADDRESSES,
@@ -26,11 +27,8 @@ from windlass_network.services.martians import is_address, is_loopback, is_withi
 REFUSE = "refuse"
 DROP = "drop"
 WAIT = "wait"
-SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 HEADLESS = "None"
 ALL_PORTS = "windlass.dev/all-ports"
-HOST_ADDRESS = "windlass.dev/host-address"
-"""Serves a Service's ports on this address of the nodes, like a `hostPort` with this `hostIP`."""
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
 ANY_PROTOCOL = "any"
 """That of a frontend for everything else that is sent to a cluster IP. Its port, and that of its endpoints, is 0."""

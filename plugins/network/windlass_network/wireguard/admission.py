@@ -6,10 +6,10 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, ObjView
 from windlass.objects import annotations_of
+from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass_hostlib import encryption
 from windlass_hostlib.encryption import SETTING, Setting, Stage, report_of
 
-NODE_PREFIX = "system:node:"
 CERTIFIED = "windlass.dev/certified-addresses"
 """In a node's `extra`, while it writes its Node: the addresses in its certificate."""
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from windlass import ObjView
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.objects import labels_of
 from windlass_hostlib.encryption import Report, report_of
 from windlass_hostlib.hostnet.ipam import Network
@@ -16,8 +17,7 @@ from windlass_network.host_routes import HostRoutes, overlaps
 
 INTERNAL = ipaddress.IPv4Network("240.0.0.0/4")
 """Reserved addresses, which no network of the host has. Each node has two of them, which follow from its pod range."""
-CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
-RELAY_LABELS = (CONTROL_PLANE, "node-role.kubernetes.io/relay")
+RELAY_LABELS = (CONTROL_PLANE_LABEL, "node-role.kubernetes.io/relay")
 """A node cannot set these itself."""
 KEY = re.compile(r"[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=")
 """32 bytes, in the only spelling that admission would recognize as another node's key."""
@@ -80,7 +80,7 @@ def member_of(node: ObjView) -> Member | None:
     address = next(filter(_is_unicast, host_addresses(node)), "")
     is_relay = any(label in labels_of(node) for label in RELAY_LABELS)
     return Member(
-        node["metadata"]["name"], report_of(node), address, ranges, is_relay, CONTROL_PLANE in labels_of(node)
+        node["metadata"]["name"], report_of(node), address, ranges, is_relay, CONTROL_PLANE_LABEL in labels_of(node)
     )
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from windlass import AlreadyExistsError, NotFoundError, Obj, WindlassError
+from windlass.apimachinery.names import IS_DEFAULT_CLASS, IS_DEFAULT_CLASS_BETA
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, SECRETS, STORAGECLASSES
 from windlass.client import Client
 from windlass.objects import annotations_of
@@ -15,8 +16,6 @@ from windlass_storage.remote.share import DRIVER, PROVISIONER, SYSTEM, Share
 
 SECRET_TYPE = "windlass.dev/storage"  # noqa: S105 - not a password
 """Marks the Secrets that `windlass storage` may replace and delete."""
-IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
-IS_DEFAULT_BETA = "storageclass.beta.kubernetes.io/is-default-class"
 REPLACED_DEFAULTS = "windlass.dev/replaced-defaults"
 """The earlier default classes, newest first. `remove` restores the first that still exists."""
 SECRET_CLASS = "volume.windlass.dev/secret-class"  # noqa: S105 - a key
@@ -188,9 +187,9 @@ async def make_default(client: Client, name: str) -> None:
     others = [other for other, storage_class in classes.items() if other != name and is_default_class(storage_class)]
     earlier = [replaced for other in (*others, name) for replaced in _replaced(classes[other])]
     history = ",".join(dict.fromkeys([*others, *earlier]))
-    await _annotate(client, name, {IS_DEFAULT: "true", REPLACED_DEFAULTS: history or None})
+    await _annotate(client, name, {IS_DEFAULT_CLASS: "true", REPLACED_DEFAULTS: history or None})
     for other in others:
-        await _annotate(client, other, {IS_DEFAULT: "false", IS_DEFAULT_BETA: None})
+        await _annotate(client, other, {IS_DEFAULT_CLASS: "false", IS_DEFAULT_CLASS_BETA: None})
 
 
 async def restore_default(client: Client, removed: Obj) -> str:
@@ -200,7 +199,7 @@ async def restore_default(client: Client, removed: Obj) -> str:
         return ""
     name = next((name for name in _replaced(removed) if name in classes), "")
     if name:
-        await _annotate(client, name, {IS_DEFAULT: "true"})
+        await _annotate(client, name, {IS_DEFAULT_CLASS: "true"})
     return name
 
 

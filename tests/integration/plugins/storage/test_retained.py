@@ -5,10 +5,11 @@ import shutil
 import pytest
 
 from tests.integration.plugins.storage.test_moved import STATE, append
+from windlass.apimachinery.names import RETAINED
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import VolumeDriverError
 from windlass_cluster.volumes import describe_retained, describe_volumes
-from windlass_storage.local import RETAINED, LocalDriver
+from windlass_storage.local import LocalDriver
 
 pytestmark = pytest.mark.root
 

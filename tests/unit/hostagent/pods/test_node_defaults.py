@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from tests.support.agent import make_pod
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apis.resources import PODS
 from windlass_hostagent import main
-from windlass_hostagent.pods.config.docker_defaults import COMPOSE_PROJECT
 from windlass_hostagent.pods.steps.sandbox import sandbox_config
 
 
@@ -37,7 +37,7 @@ def test_whole_containers_are_killed_on_cgroup_v2_by_default(monkeypatch, tmp_pa
 @pytest.mark.parametrize("is_compose", [False, True])
 async def test_a_compose_service_keeps_dockers_defaults(boxes, is_compose):
     pod = make_pod()
-    pod["metadata"]["labels"] = {COMPOSE_PROJECT: "shop"} if is_compose else {}
+    pod["metadata"]["labels"] = {COMPOSE_PROJECT_LABEL: "shop"} if is_compose else {}
     config = await created_config(boxes(), pod, oom_group=True)
     assert config.oom_group is not is_compose
     assert config.allows_readonly_submounts is is_compose

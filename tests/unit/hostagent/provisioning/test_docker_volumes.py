@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from windlass import VolumeDriverError
+from windlass.apimachinery.names import RETAINED
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.named_volumes import NamedVolume
 from windlass.plugin.node_workers import holder_pod_spec
@@ -16,7 +17,7 @@ from windlass_backups.commands.docker_volumes import wait_for_docker
 from windlass_cluster.lifecycle.docker_volumes import remove_created
 from windlass_cluster.volumes import describe_retained, docker_links
 from windlass_hostagent.provisioning import links
-from windlass_hostagent.provisioning.docker_volumes import FOLDER, RETAINED, DockerVolumes
+from windlass_hostagent.provisioning.docker_volumes import FOLDER, DockerVolumes
 from windlass_hostagent.provisioning.plan import is_shared
 from windlass_kinds.objects.docker_volumes import (
     CREATES_VOLUMES,

@@ -5,10 +5,11 @@ import json
 
 import pytest
 
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apis.resources import PODS
 from windlass.errors import AlreadyExistsError, NotFoundError
 from windlass.testing.clock import FakeClock
-from windlass_hostagent.static.manifest import MIRROR, is_mirror, read_manifest
+from windlass_hostagent.static.manifest import is_mirror, read_manifest
 from windlass_hostagent.static.mirror import ABSENCE_SECONDS, MirrorKeeper
 
 NODE = {"metadata": {"name": "n1", "uid": "node-uid"}}
@@ -107,17 +108,17 @@ async def test_a_deleted_mirror_comes_back(api, keeper, clock):
 async def test_a_changed_file_gets_a_new_mirror(api, keeper):
     keeper.note(static())
     await settle(keeper)
-    before = api.pods["web-n1"]["metadata"]["annotations"][MIRROR]
+    before = api.pods["web-n1"]["metadata"]["annotations"][MIRROR_ANNOTATION]
     keeper.note(static(image="other:1"))
     await settle(keeper)
-    assert api.pods["web-n1"]["metadata"]["annotations"][MIRROR] != before
+    assert api.pods["web-n1"]["metadata"]["annotations"][MIRROR_ANNOTATION] != before
 
 
 async def test_the_mirror_of_an_earlier_release_is_kept(api, keeper):
     keeper.note(static())
     await settle(keeper)
     annotations = api.pods["web-n1"]["metadata"]["annotations"]
-    annotations[MIRROR] = annotations[MIRROR].replace("-", "")
+    annotations[MIRROR_ANNOTATION] = annotations[MIRROR_ANNOTATION].replace("-", "")
     await settle(keeper)
     assert api.made == 1
 

@@ -2,9 +2,10 @@
 
 import pytest
 
+from windlass.apimachinery.names import API_SERVER_USER
 from windlass.auth.pki import CertificateAuthority
 from windlass.cli.local.datadir import DataDir
-from windlass_api.certificates.api_hosts import API_SERVER_USER, RESERVED
+from windlass_api.certificates.api_hosts import RESERVED
 from windlass_cluster.joining import bootstrap
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from tests.support.pods import build_pod, pod_manifest, ready_condition
 from tests.support.waiting import most_per_iteration
+from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apis.resources import (
     DAEMONSETS,
     DEPLOYMENTS,
@@ -42,7 +43,7 @@ from windlass_controllers.endpointslice import controller as endpointslice
 from windlass_controllers.horizontalpodautoscaler.controller import AutoscalerState, HorizontalPodAutoscalerController
 from windlass_controllers.job.controller import JobController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
-from windlass_controllers.nodelifecycle.controller import LEASE_NAMESPACE, NodeLifecycleController
+from windlass_controllers.nodelifecycle.controller import NodeLifecycleController
 from windlass_controllers.nodelifecycle.plan import ready_status
 from windlass_controllers.ownership import FEW_ORPHANS
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
@@ -76,7 +77,7 @@ async def test_a_node_is_marked_only_when_the_api_server_has_no_renewal_either(c
     status = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
     await client.patch(NODES, "n1", status, subresource="status")
     spec = {"leaseDurationSeconds": 40, "renewTime": "2026-01-01T00:00:00.000000Z"}
-    await client.create(LEASES, {"metadata": {"name": "n1"}, "spec": spec}, LEASE_NAMESPACE)
+    await client.create(LEASES, {"metadata": {"name": "n1"}, "spec": spec}, NODE_LEASE_NAMESPACE)
     controller = await with_frozen_caches(cluster, NodeLifecycleController, (NODES, LEASES), clock)
 
     async def status_after(seconds):
@@ -87,7 +88,7 @@ async def test_a_node_is_marked_only_when_the_api_server_has_no_renewal_either(c
     assert await status_after(0) == "True"
     for minute in range(1, renewals + 1):
         await client.patch(
-            LEASES, "n1", {"spec": {"renewTime": f"2026-01-01T00:0{minute}:00.000000Z"}}, LEASE_NAMESPACE
+            LEASES, "n1", {"spec": {"renewTime": f"2026-01-01T00:0{minute}:00.000000Z"}}, NODE_LEASE_NAMESPACE
         )
         assert await status_after(60) == "True"
     assert await status_after(30) == "True"

@@ -5,11 +5,12 @@ from dataclasses import replace
 
 import pytest
 
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.apis.resources import EVENTS, NODES, SERVICES
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES, balancer_records
 from windlass_network.contests import MAX_WRITES
 from windlass_network.loadbalancer.controller import LoadBalancerController
-from windlass_network.loadbalancer.plan import API_ADDRESS_CLASS, CONTROL_PLANE, EXCLUDED
+from windlass_network.loadbalancer.plan import API_ADDRESS_CLASS, EXCLUDED
 
 
 @pytest.fixture
@@ -72,7 +73,7 @@ async def test_the_apis_address_is_on_a_control_plane_and_only_for_kube_system(b
     await make(balanced, "tenant", **spec)
     service = {"metadata": {"name": "api"}, "spec": {"type": "LoadBalancer", "ports": [{"port": 6443}], **spec}}
     await balanced.client.create(SERVICES, service, "kube-system")
-    await balanced.client.patch(NODES, "n2", {"metadata": {"labels": {CONTROL_PLANE: "", EXCLUDED: ""}}})
+    await balanced.client.patch(NODES, "n2", {"metadata": {"labels": {CONTROL_PLANE_LABEL: "", EXCLUDED: ""}}})
 
     async def records():
         return balancer_records(await balanced.client.get(SERVICES, "api", "kube-system"))

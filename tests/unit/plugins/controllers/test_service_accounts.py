@@ -2,10 +2,11 @@
 
 import pytest
 
+from windlass.apimachinery.names import ROOT_CA
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES, SERVICEACCOUNTS
 from windlass.client.recorder import EventRecorder
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.rootcapublisher.controller import NAME, RootCaPublisher
+from windlass_controllers.rootcapublisher.controller import RootCaPublisher
 from windlass_controllers.serviceaccount.controller import ServiceAccountController, is_active
 
 CA = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n"
@@ -55,14 +56,14 @@ async def test_every_namespace_gets_an_account_that_is_recreated(running):
 async def test_the_ca_is_published_recreated_and_restored(running):
     """C152."""
     await make_namespace(running)
-    found = await there(running, CONFIGMAPS, NAME)
+    found = await there(running, CONFIGMAPS, ROOT_CA)
     assert found["data"] == {"ca.crt": CA}
-    await running.client.delete(CONFIGMAPS, NAME, "fresh")
-    await there(running, CONFIGMAPS, NAME)
-    await running.client.patch(CONFIGMAPS, NAME, {"data": {"ca.crt": "forged", "more": "x"}}, "fresh")
+    await running.client.delete(CONFIGMAPS, ROOT_CA, "fresh")
+    await there(running, CONFIGMAPS, ROOT_CA)
+    await running.client.patch(CONFIGMAPS, ROOT_CA, {"data": {"ca.crt": "forged", "more": "x"}}, "fresh")
 
     async def right():
-        return (await running.client.get(CONFIGMAPS, NAME, "fresh"))["data"] == {"ca.crt": CA}
+        return (await running.client.get(CONFIGMAPS, ROOT_CA, "fresh"))["data"] == {"ca.crt": CA}
 
     await running.eventually(right)
 

@@ -1,6 +1,7 @@
 """What a node may do: report on its own tasks, and read a repository's credential while it has a task there."""
 
 from windlass import AdmissionRequest, Attributes, Decision, ForbiddenError, ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import NODE_GROUP, NODE_PREFIX
 from windlass_backups.names import (
     BACKUPS,
     GROUP,
@@ -12,7 +13,6 @@ from windlass_backups.names import (
     phase_of,
 )
 
-NODE_PREFIX = "system:node:"
 NO_OPINION = Decision(None)
 ALLOWED = Decision(True)
 REPORTED = frozenset({"phase", "reason", "message", "progress", "heartbeatTime", "completionTime"})
@@ -23,7 +23,7 @@ WRITABLE = {
 
 
 def _node_of(user: UserInfo) -> str:
-    is_node = user.name.startswith(NODE_PREFIX) and "system:nodes" in user.groups
+    is_node = user.name.startswith(NODE_PREFIX) and NODE_GROUP in user.groups
     return user.name.removeprefix(NODE_PREFIX) if is_node else ""
 
 

@@ -5,7 +5,7 @@ import importlib
 from typing import Any
 
 from windlass import Attributes, Clock, Decision, ObjectReader, UserInfo
-from windlass.plugin.interfaces.authn import Rules
+from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, Rules
 
 PATH = "/compose.windlass.dev/projects"
 
@@ -30,9 +30,9 @@ class ProjectsAuthorizer:
     def authorize(self, attributes: Attributes, _reader: ObjectReader) -> Decision:
         """Allow that one request, and defer all others."""
         is_route = attributes.path == PATH and attributes.verb == "get" and not attributes.resource
-        return Decision(True if is_route and "system:authenticated" in attributes.user.groups else None)
+        return Decision(True if is_route and AUTHENTICATED_GROUP in attributes.user.groups else None)
 
     def rules(self, user: UserInfo, _namespace: str, _reader: ObjectReader) -> Rules:
         """Return the permission for `kubectl auth can-i --list`."""
         rule = {"verbs": ["get"], "nonResourceURLs": [PATH]}
-        return Rules(non_resource=[rule] if "system:authenticated" in user.groups else [])
+        return Rules(non_resource=[rule] if AUTHENTICATED_GROUP in user.groups else [])

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX
 from windlass_diagnosis.wording import MAX_LINE_LENGTH
 
 
@@ -36,7 +37,7 @@ class Error(Enum):
 PHRASES: Mapping[Error, Sequence[str]] = {
     Error.OPEN_FILES: ("too many open files", "emfile:", "no file descriptors available", "max file descriptors ["),
     Error.SERVICE_LINK: ("'tcp' is not a valid port", "tcp://"),
-    Error.API_FORBIDDEN: ("system:serviceaccount:",),
+    Error.API_FORBIDDEN: (ACCOUNT_PREFIX,),
     Error.NO_TOKEN: ("kubernetes.io/serviceaccount", "service token file does not exist"),
     Error.LOGIN: (
         "authentication failed",

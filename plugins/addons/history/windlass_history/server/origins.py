@@ -20,6 +20,7 @@ from windlass.apis.resources import (
 )
 from windlass.objects import get_controller_of
 from windlass.plugin.apiserver import Write
+from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX
 from windlass_history.server.tables import Entry, Kind, Tables
 
 RESOURCES = (PODS, JOBS, CRONJOBS, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONSETS, REPLICATIONCONTROLLERS)
@@ -28,7 +29,7 @@ MAX_LINKS = 4
 
 
 def _is_controller(user: UserInfo) -> bool:
-    return user.name == "system:kube-controller-manager" or user.name.startswith("system:serviceaccount:kube-system:")
+    return user.name == "system:kube-controller-manager" or user.name.startswith(f"{ACCOUNT_PREFIX}kube-system:")
 
 
 def owner_of(obj: ObjView) -> Obj | None:

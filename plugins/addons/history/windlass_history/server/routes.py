@@ -13,6 +13,7 @@ from windlass.clock import parse_rfc3339
 from windlass.errors import BadRequestError, ErrorDetails
 from windlass.objects import parse_label_selector
 from windlass.plugin.apiserver import ServerContext
+from windlass.plugin.interfaces.authn import ADMIN_GROUP, NODE_GROUP, NODE_PREFIX
 from windlass_history.server import nodes
 from windlass_history.server.queries import Order, Queries, Selection, order_of, total_usage
 from windlass_history.server.recorder import Recorder
@@ -23,9 +24,6 @@ from windlass_history.server.timeline import MAX_STEPS, Timeline
 
 GROUP = "history.windlass.dev"
 RECORDS = "podrecords"
-NODE_GROUP = "system:nodes"
-NODE_PREFIX = "system:node:"
-ADMIN_GROUP = "system:masters"
 DEFAULT_LIMIT = 100
 MAX_LIMIT = 10_000
 FORMAT_MICROSECONDS = 20

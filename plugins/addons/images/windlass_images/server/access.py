@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 from windlass import UserInfo
 from windlass.objects import annotations_of
+from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass_images.imported.names import is_imported
 from windlass_images.references import PushedReference
-from windlass_images.server.nodes import NODE_PREFIX
 from windlass_images.server.repositories import Repositories
 
 MIRROR = "kubernetes.io/config.mirror"

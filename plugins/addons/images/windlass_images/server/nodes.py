@@ -1,9 +1,7 @@
 """Which users are nodes."""
 
 from windlass import UserInfo
-
-NODE_GROUP = "system:nodes"
-NODE_PREFIX = "system:node:"
+from windlass.plugin.interfaces.authn import NODE_GROUP, NODE_PREFIX
 
 
 def is_node(user: UserInfo) -> bool:

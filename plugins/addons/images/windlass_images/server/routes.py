@@ -25,6 +25,7 @@ from windlass import (
 )
 from windlass.errors import BadRequestError, TooManyRequestsError
 from windlass.plugin.apiserver import ServerContext
+from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass_images.image import INDEX_TYPE, digest_of
 from windlass_images.imported.names import is_imported
 from windlass_images.references import CONTENT, DIGEST, PUSHED_IMAGES, PushedReference
@@ -54,7 +55,6 @@ REPLICA = re.compile(rf"_replicas/([0-9a-zA-Z-]{{1,64}})(?:/({DIGEST.pattern}))?
 RANGE = re.compile(r"bytes=(?:([0-9]{1,18})-([0-9]{0,18})|-([0-9]{1,18}))")
 MAX_REQUESTS_PER_USER = 32
 """These requests hold no seat of flow control, and an upload buffers a megabyte, or a whole manifest."""
-ADMIN_GROUP = "system:masters"
 
 
 @dataclass(frozen=True, slots=True)

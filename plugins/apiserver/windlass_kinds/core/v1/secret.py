@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from windlass.apimachinery.field_errors import immutable, invalid, required, too_long
 from windlass.apimachinery.meta import annotations_of, keep_annotations
+from windlass.apimachinery.names import ACCOUNT_NAME_ANNOTATION, ACCOUNT_TOKEN_TYPE, ACCOUNT_UID_ANNOTATION
 from windlass.apimachinery.schema import Bool, Bytes, MapOf, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
@@ -18,9 +19,6 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.configmap import MAX_BYTES, decoded_bytes, validate_frozen, validate_keys
 
 OPAQUE = "Opaque"
-SERVICE_ACCOUNT_TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 - a type's name
-SERVICE_ACCOUNT_NAME = "kubernetes.io/service-account.name"
-SERVICE_ACCOUNT_UID = "kubernetes.io/service-account.uid"
 TOKEN_KEYS = ("token", "ca.crt", "namespace")
 REQUIRED_KEYS = {
     "kubernetes.io/tls": ("tls.crt", "tls.key"),
@@ -72,8 +70,8 @@ class SecretStrategy(Strategy):
         if data.get("ssh-privatekey") == "" and sort == "kubernetes.io/ssh-auth":
             found.append(required("data[ssh-privatekey]"))
         annotations = annotations_of(obj)
-        if sort == SERVICE_ACCOUNT_TOKEN and not annotations.get(SERVICE_ACCOUNT_NAME):
-            found.append(required(f"metadata.annotations[{SERVICE_ACCOUNT_NAME}]"))
+        if sort == ACCOUNT_TOKEN_TYPE and not annotations.get(ACCOUNT_NAME_ANNOTATION):
+            found.append(required(f"metadata.annotations[{ACCOUNT_NAME_ANNOTATION}]"))
         json_key = JSON_KEYS.get(sort)
         if json_key in data and not _is_json(data[json_key]):
             found.append(invalid(f"data[{json_key}]", "<secret contents redacted>", "not valid JSON"))
@@ -89,13 +87,14 @@ class SecretStrategy(Strategy):
 
     def keep_cluster_records(self, new: Obj, old: Obj, may_read: Callable[[], bool]) -> None:
         """Keep a token valid. Kubernetes issues the same one again, but each of Windlass's tokens is unique."""
-        if old.get("type") != SERVICE_ACCOUNT_TOKEN or not may_read():
+        if old.get("type") != ACCOUNT_TOKEN_TYPE or not may_read():
             return
-        is_same_account = annotations_of(new).get(SERVICE_ACCOUNT_NAME) == annotations_of(old).get(SERVICE_ACCOUNT_NAME)
+        account = annotations_of(new).get(ACCOUNT_NAME_ANNOTATION)
+        is_same_account = account == annotations_of(old).get(ACCOUNT_NAME_ANNOTATION)
         kept = {key: value for key, value in (old.get("data") or {}).items() if key in TOKEN_KEYS}
         if kept and is_same_account:
             new["data"] = kept | (new.get("data") or {})
-            keep_annotations(new, old, [SERVICE_ACCOUNT_UID])
+            keep_annotations(new, old, [ACCOUNT_UID_ANNOTATION])
 
 
 def _is_json(encoded: str) -> bool:

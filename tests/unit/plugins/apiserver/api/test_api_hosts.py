@@ -11,11 +11,11 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from windlass.admission.chain import AdmissionChain
 from windlass.api.config import ApiConfig
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.auth.pki import CertificateAuthority, CertificateRequest, signing_request
 from windlass.certificates import BUILT_IN_HOSTS, certified_hosts
 from windlass.registry.backend import Backend, CacheReader
 from windlass.testing.kinds import builtin_scheme
-from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_api.certificates.certificate_signer import CertificateSigner
 from windlass_api.certificates.server_hosts import ServerHosts
 

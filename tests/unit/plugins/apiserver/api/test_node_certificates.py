@@ -11,6 +11,7 @@ from structlog.testing import capture_logs
 from tests.support.waiting import eventually
 from windlass.admission.chain import AdmissionChain
 from windlass.api.config import ApiConfig
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.auth.authenticators import CertificateAuthenticator
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.auth.revocation import PREFIX, is_revoked, revocation_time
@@ -22,7 +23,6 @@ from windlass.plugin.interfaces.authn import Credentials
 from windlass.registry.backend import Backend, CacheReader
 from windlass.serving.websocket import PEER_CERTIFICATE
 from windlass.testing.kinds import builtin_scheme
-from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_api.node_revocation.node_deletion import deletion_time, record_deletion
 from windlass_api.node_revocation.pruning import INTERVAL_SECONDS, NodeRevocation
 from windlass_hostagent.node.registration import RANGE_IN_USE, REVOKED, register_node

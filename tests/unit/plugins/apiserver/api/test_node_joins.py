@@ -7,10 +7,11 @@ from datetime import UTC, datetime
 import pytest
 
 from windlass.api.config import ApiConfig
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.auth.pki import CertificateAuthority, signing_request
 from windlass.auth.revocation import is_revoked
 from windlass.certificates import certified_hosts
-from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL, addresses_of
+from windlass_api.certificates.api_hosts import addresses_of
 from windlass_api.joins.node_joins import NodeJoinHandler
 
 JOINS = "/apis/windlass.dev/v1/nodejoins"

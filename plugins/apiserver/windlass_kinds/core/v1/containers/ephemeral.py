@@ -2,12 +2,12 @@
 
 from windlass.apimachinery.field_errors import forbidden
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
 
 FIELD = "ephemeralContainers"
 PATH = f"spec.{FIELD}"
-MIRROR = "kubernetes.io/config.mirror"
 
 
 def copy_ephemeral_containers(requested: Obj, spec: Obj) -> None:
@@ -20,7 +20,7 @@ def copy_ephemeral_containers(requested: Obj, spec: Obj) -> None:
 
 def validate_ephemeral_update(new: Obj, old: Obj) -> list[FieldError]:
     """Reject changing or removing an ephemeral container, and adding one to a static pod."""
-    if MIRROR in annotations_of(old):
+    if MIRROR_ANNOTATION in annotations_of(old):
         return [forbidden("", "static pods do not support ephemeral containers")]
     after = {container.get("name"): (index, container) for index, container in enumerate(new["spec"].get(FIELD) or ())}
     found = []

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each, required
 from windlass.apimachinery.meta import annotations_of, deep_copy_json
-from windlass.apimachinery.names import validate_dns1123_subdomain
+from windlass.apimachinery.names import MIRROR_ANNOTATION, validate_dns1123_subdomain
 from windlass.apimachinery.schema import Nested
 from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
@@ -12,7 +12,7 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import PODS
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.containers.ephemeral import MIRROR, copy_ephemeral_containers, validate_ephemeral_update
+from windlass_kinds.core.v1.containers.ephemeral import copy_ephemeral_containers, validate_ephemeral_update
 from windlass_kinds.core.v1.pods.defaults import (
     containers_with_paths,
     default_pod_spec,
@@ -214,7 +214,7 @@ def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
     name = pod["metadata"].get("name")
     if spec.get("schedulingGates") and spec.get("nodeName"):
         yield forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared")
-    if spec.get("resourceClaims") and MIRROR in annotations_of(pod):
+    if spec.get("resourceClaims") and MIRROR_ANNOTATION in annotations_of(pod):
         yield forbidden("spec.resourceClaims", "static pods do not support resource claims")
     for path, container in containers_with_paths(spec, "spec"):
         image = container.get("image") or ""

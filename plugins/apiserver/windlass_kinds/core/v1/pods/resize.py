@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from windlass.apimachinery.field_errors import forbidden, invalid
 from windlass.apimachinery.meta import annotations_of, is_sidecar
+from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.containers.ephemeral import MIRROR
 from windlass_kinds.core.v1.pods.qos import pod_qos_class, qos_class
 
 GROUPS = ("containers", "initContainers")
@@ -55,7 +55,7 @@ def _without_containers(spec: Obj) -> Obj:
 
 
 def _why_not_resizable(pod: Obj) -> str:
-    if MIRROR in annotations_of(pod):
+    if MIRROR_ANNOTATION in annotations_of(pod):
         return "static pods cannot be resized"
     if (pod["spec"].get("os") or {}).get("name") == "windows":
         return "windows pods cannot be resized"

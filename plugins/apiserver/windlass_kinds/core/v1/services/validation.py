@@ -7,6 +7,7 @@ from windlass.apimachinery import names
 from windlass.apimachinery.checks import dns_subdomain, ip_address, port
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.names import SOURCE_RANGES
 from windlass.apis.meta.validation import validate_labels
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.services.endpoints import validate_app_protocols
@@ -19,7 +20,6 @@ from windlass_kinds.core.v1.services.transitions import (
 )
 
 HEADLESS = "None"
-SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 TOPOLOGY_MODE = "service.kubernetes.io/topology-mode"
 TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints"
 IP_MODES = ("Proxy", "VIP")

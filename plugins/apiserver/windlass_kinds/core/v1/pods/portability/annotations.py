@@ -6,13 +6,12 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import forbidden, invalid
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.names import APPARMOR_PREFIX, MIRROR_ANNOTATION
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.containers.ephemeral import MIRROR
 from windlass_kinds.core.v1.containers.mount_validation import validate_relative_path
 from windlass_kinds.core.v1.pods.defaults import all_containers
 
-APPARMOR = "container.apparmor.security.beta.kubernetes.io/"
 POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
 SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -27,7 +26,7 @@ def _profile(key: str, text: str) -> Obj | None:
     """Return the profile that an AppArmor or seccomp annotation selects, in the form of its field."""
     if text.startswith(LOCALHOST):
         return {"type": "Localhost", "localhostProfile": text.removeprefix(LOCALHOST)}
-    name = "runtime/default" if text == "docker/default" and not key.startswith(APPARMOR) else text
+    name = "runtime/default" if text == "docker/default" and not key.startswith(APPARMOR_PREFIX) else text
     return {"type": PROFILE_TYPES[name]} if name in PROFILE_TYPES else None
 
 
@@ -42,7 +41,7 @@ def copy_apparmor_annotations(pod: Obj) -> None:
     if not annotations or (spec.get("os") or {}).get("name") == "windows":
         return
     for container in all_containers(spec):
-        key = f"{APPARMOR}{container.get('name')}"
+        key = f"{APPARMOR_PREFIX}{container.get('name')}"
         profile = _profile(key, annotations.get(key, ""))
         if profile and _field(container, "appArmorProfile") is None and profile != _field(spec, "appArmorProfile"):
             name = profile.get("localhostProfile", "-")
@@ -55,13 +54,13 @@ def validate_pod_annotations(pod: Spec, path: str) -> Iterator[FieldError]:
     spec = pod.get("spec") or {}
     for key, text in annotations_of(pod).items():
         place = f"{path}[{key}]"
-        if key == MIRROR and not spec.get("nodeName"):
+        if key == MIRROR_ANNOTATION and not spec.get("nodeName"):
             yield invalid(place, text, "must set spec.nodeName if mirror pod annotation is set")
         elif key == DELETION_COST and not (INTEGER.fullmatch(text) and -(2**31) <= int(text) < 2**31):
             yield invalid(place, text, "must be a 32bit integer")
-        elif key.startswith(APPARMOR):
-            if key.removeprefix(APPARMOR) not in {container.get("name") for container in all_containers(spec)}:
-                yield invalid(place, key.removeprefix(APPARMOR), "container not found")
+        elif key.startswith(APPARMOR_PREFIX):
+            if key.removeprefix(APPARMOR_PREFIX) not in {container.get("name") for container in all_containers(spec)}:
+                yield invalid(place, key.removeprefix(APPARMOR_PREFIX), "container not found")
             if text and _profile(key, text) is None:
                 yield invalid(place, text, "must be runtime/default, unconfined or localhost/NAME")
         elif key == POD_SECCOMP or key.startswith(SECCOMP):
@@ -80,7 +79,7 @@ def validate_profiles_agree(pod: Spec, path: str) -> Iterator[FieldError]:
     for container in all_containers(spec):
         fields[f"{SECCOMP}{container.get('name')}"] = _field(container, "seccompProfile")
         apparmor = _field(container, "appArmorProfile") or _field(spec, "appArmorProfile")
-        fields[f"{APPARMOR}{container.get('name')}"] = apparmor
+        fields[f"{APPARMOR_PREFIX}{container.get('name')}"] = apparmor
     for key, profile in fields.items():
         if profile is not None and key in annotations and _profile(key, annotations[key]) != profile:
             yield invalid(f"{path}[{key}]", annotations[key], "must match the profile in `securityContext`")
@@ -93,5 +92,5 @@ def validate_annotations_update(new: Spec, old: Spec) -> list[FieldError]:
     return [
         forbidden(f"metadata.annotations[{key}]", "may not be added, changed or removed")
         for key in sorted({key for key, _ in after.items() ^ before.items()})
-        if key == MIRROR or key.startswith(APPARMOR)
+        if key == MIRROR_ANNOTATION or key.startswith(APPARMOR_PREFIX)
     ]

@@ -19,7 +19,6 @@ import yaml
 from tests.support.cluster import COMMAND_TIMEOUT
 from tests.support.containers import RUN
 from tests.support.manual import Shell, sections
-from tests.support.needs import unavailable
 from tests.support.pods import pod_manifest
 from tests.support.terminal import run_in_terminal
 from windlass.testing.ports import free_port
@@ -197,21 +196,18 @@ def as_nobody():
     """Run `windlass` as a user without privileges, in a home of its own."""
     home = tempfile.mkdtemp()  # only root may enter tmp_path
     shutil.chown(home, 65534, 65534)
+    nobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
 
     def run(*arguments, check=True, **options):
-        environment = {"HOME": home, "PATH": "/usr/bin:/bin"}
-        options |= {"user": 65534, "group": 65534, "extra_groups": [], "cwd": home, "env": environment, "text": True}
+        options |= {"cwd": home, "env": {"HOME": home, "PATH": "/usr/bin:/bin"}, "text": True}
         done = subprocess.run(
-            [*WINDLASS, *arguments], capture_output=True, check=False, timeout=COMMAND_TIMEOUT, **options
+            [*nobody, *WINDLASS, *arguments], capture_output=True, check=False, timeout=COMMAND_TIMEOUT, **options
         )
         assert not (check and done.returncode), done.stderr
         return done
 
-    try:
-        run("version")
-    except (PermissionError, AssertionError):
-        shutil.rmtree(home)
-        unavailable("other users cannot read this installation")
+    if run("version", check=False).returncode:  # the checkout is in a private folder, such as root's home
+        nobody += ["--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
     yield run
     run("down", "--purge", "--grace", "1", check=False)
     shutil.rmtree(home)

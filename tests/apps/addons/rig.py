@@ -294,9 +294,9 @@ class Rig:
     def keep_logs(self, folder):
         shutil.rmtree(folder, ignore_errors=True)
         for node in self.nodes:
-            for logs in ("disk/var/lib/windlass/logs", "disk/var/log/containers"):
-                with suppress(OSError):
-                    shutil.copytree(node.root / logs, folder / node.name, dirs_exist_ok=True)
+            (folder / node.name).mkdir(parents=True)
+            logs = ("/var/lib/windlass/logs", "/var/log/containers", "/var/log/dockerd.log")
+            node.run("cp", "--recursive", "--dereference", *logs, folder / node.name, check=False)
 
 
 def write_layer(archive, files):

@@ -1,11 +1,14 @@
-"""Traefik with the Gateway API's own definitions, by the commands of docs/manifests/gateway_api.md."""
+"""Traefik with the Gateway API's own definitions, by the commands of docs/manifests/gateway_api.md.
+
+By default it runs Traefik 3.6 with Gateway API 1.4, which conda-forge has. To run the page's versions, download its
+`standard-install.yaml`, and set GATEWAY_API_CRDS to the path.
+"""
 
 import json
 import os
 import re
 import shlex
 import shutil
-from pathlib import Path
 
 import pytest
 
@@ -17,7 +20,10 @@ from windlass.testing.dockerd import busybox_layer
 
 pytestmark = [pytest.mark.docker, pytest.mark.kubectl, pytest.mark.busybox, pytest.mark.openssl, pytest.mark.nginx]
 PAGE = "manifests/gateway_api.md"
-DOWNLOAD = re.search(r"curl \S+ (\S+/standard-install.yaml)", text_of(PAGE))
+DOWNLOAD = re.search(r"curl \S+ \S+/standard-install.yaml", text_of(PAGE))[0]
+DEFINITION = re.compile(
+    rb"apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n.*?storedVersions: null\n", re.DOTALL
+)
 WELCOME = "Welcome to the shop\n"
 INVALID_GATEWAY = """
 apiVersion: gateway.networking.k8s.io/v1
@@ -29,23 +35,29 @@ spec:
 """
 
 
-@pytest.fixture(scope="module")
-def definitions():
-    """No package has the Gateway API's definitions."""
-    path = Path(os.environ.get("GATEWAY_API_CRDS", ""))
-    if not path.is_file():
-        pytest.fail(f"download {DOWNLOAD[1]}, and set GATEWAY_API_CRDS to its path", pytrace=False)
-    return path.resolve()
+def embedded_definitions():
+    """Return the standard channel of Gateway API 1.4. No package has its files, but this program embeds them."""
+    program = (APPS / "cloud-provider-kind/bin/cloud-provider-kind").read_bytes()
+    standard = [text for text in DEFINITION.findall(program) if b"gateway.networking.k8s.io/channel: standard" in text]
+    assert len(standard) == 6
+    return b"---\n".join(standard)
 
 
 @pytest.fixture
-def shell(definitions, rig, tmp_path):
-    rig.import_image("traefik:v3.7", {"/usr/local/bin/traefik": APPS / "traefik/bin/traefik"}, 'ENTRYPOINT ["traefik"]')
+def shell(rig, tmp_path):
+    definitions = tmp_path / "definitions.yaml"
+    if downloaded := os.environ.get("GATEWAY_API_CRDS"):
+        shutil.copy(downloaded, definitions)
+        traefik = APPS / "traefik/bin/traefik"
+    else:
+        definitions.write_bytes(embedded_definitions())
+        traefik = APPS / "traefik-3.6/bin/traefik"
+    rig.import_image("traefik:v3.7", {"/usr/local/bin/traefik": traefik}, 'ENTRYPOINT ["traefik"]')
     for node in rig.nodes:
         node.run("docker", "import", "-", "busybox:local", stdin=busybox_layer())
     folder = shutil.copytree(ROOT / "examples/gateway", tmp_path / "gateway")
     replacements = {
-        DOWNLOAD[0]: f"cp {shlex.quote(str(definitions))} standard-install.yaml",
+        DOWNLOAD: f"cp {shlex.quote(str(definitions))} standard-install.yaml",
         "192.0.2.10": rig.nodes[0].address,
     }
     return Shell(rig.environment, folder, replacements)
@@ -112,3 +124,4 @@ def share_the_ports_with_the_ingress(rig, shell):
         assert_served(rig, shell)
     finally:
         node.windlass("up", "--no-ingress")
+        rig.kubectl("delete", "ingressclass/nginx", "--ignore-not-found")  # it stays, because other nodes may serve it

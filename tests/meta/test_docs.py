@@ -132,6 +132,8 @@ def test_every_manifest_passes_a_dry_run(windlass_cluster_factory, monkeypatch):
     windlass_cluster = windlass_cluster_factory(**options, plugins=[import_module("windlass_scripts.plugin")])
     found, errors = list(examples("yaml", "apiVersion:")), []
     manifests = [(place, text) for place, text in found if all(yaml.safe_load_all(text)) and IS_MANIFEST.search(text)]
+    # These need the Gateway API's definitions, with which tests/apps/addons/test_traefik.py applies them.
+    manifests = [(place, text) for place, text in manifests if not place.startswith("docs/manifests/gateway_api.md")]
 
     async def dry_run(client):
         for place, text in manifests:

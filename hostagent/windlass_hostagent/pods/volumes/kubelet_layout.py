@@ -3,13 +3,14 @@
 A backup agent reads volumes at `/var/lib/kubelet/pods/UID/volumes/*/NAME`. A monitor of the node's file systems skips
 only the mounts in that directory. Without such a pod, the node leaves the directory alone: it may belong to a kubelet.
 
-With one, every pod gets a directory there, and new pods' mounts are created in it. A mount is never moved, because a
-container may be starting with it. Earlier pods' volumes, and files on the node's disk, therefore stay in the data
-directory, and get a second mount if a pod reads them. `kubelet_paths` has the paths.
+With one, every pod gets a directory there, and its mounts are created in it or moved to it. Only a pod's own worker
+moves them, in `settle`: a container that was starting meanwhile could get an empty directory. Files on the node's disk
+stay in the data directory, and get a second mount if a pod reads them. `kubelet_paths` has the paths.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
@@ -20,12 +21,12 @@ from windlass.aio import every
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import VolumeBroker
 from windlass_hostagent.pods.volumes import kubelet_paths
-from windlass_hostagent.pods.volumes.records import SUBPATHS, PodVolume
+from windlass_hostagent.pods.volumes.records import SUBPATHS, PodVolume, PodVolumes
 from windlass_hostlib.kubelet import is_driver_pod
 
 MOUNTED_SOURCES = ("downwardAPI", "nfs", "projected", "secret")
-SHOW_SECONDS = 10.0
-"""A file server that is down delays the start of a reader by this much."""
+TIMEOUT_SECONDS = 10.0
+"""A file server that is down, or a busy worker, delays the start of a reader by this much."""
 REASON = "KubeletDirectoryUnavailable"
 
 
@@ -90,7 +91,9 @@ class _Pod:
     pod: Obj
     directory: Path
     """In the data directory."""
+    is_provided: bool = False
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    settled: asyncio.Event = field(default_factory=asyncio.Event)
 
 
 class KubeletLayout:
@@ -100,7 +103,7 @@ class KubeletLayout:
         self,
         data_dir: Path,
         broker: VolumeBroker | None,
-        volumes_of: Callable[[str], Sequence[PodVolume]],
+        volumes_of: Callable[[str], PodVolumes | None],
         record_event: Callable[[Obj, str, str, str], None],
     ) -> None:
         self._own_pods = data_dir / "pods"
@@ -130,36 +133,41 @@ class KubeletLayout:
         elif interest:
             self._interests[uid] = interest
             await every(*(self._provide(other, kubelet_pods) for other in list(self._pods.values())))
+            if interest is Interest.READS_VOLUMES:
+                await self._wait_for_others(uid)
         else:
             await self._provide(entry, kubelet_pods)
 
-    def place_volume(self, uid: str, volume: PodVolume) -> None:
+    def place_volume(self, volumes: PodVolumes, volume: PodVolume) -> None:
         """Choose where a volume is mounted, before its target's parent is created. Raises OSError."""
-        if self._owner is None or isinstance(volume.driver, VolumeBroker):
-            return
-        if all(is_mount(other) for other in self._volumes_of(uid) if other.driver is volume.driver):
-            kubelet_paths.move(self._own_pods / uid, volume.target.parent)
+        if self._owner is not None and _belongs_there(volumes, volume):
+            kubelet_paths.place(self._own_pods / volumes.pod["metadata"]["uid"], volume.target.parent)
 
     def place_subpaths(self, uid: str) -> None:
         """Choose where a pod's subPaths are mounted. Raises OSError."""
         if self._owner is not None:
-            kubelet_paths.move(self._own_pods / uid, self._own_pods / uid / SUBPATHS)
+            kubelet_paths.place(self._own_pods / uid, self._own_pods / uid / SUBPATHS)
 
-    async def show(self, uid: str, volume: PodVolume) -> None:
-        """Make a published volume visible to the readers."""
-        entry = self._pods.get(uid)
-        published = volume.published
-        if entry is None or published is None or Interest.READS_VOLUMES not in self._interests.values():
+    async def settle(self, volumes: PodVolumes, *, has_new: bool) -> None:
+        """Complete the layout of a pod whose volumes are all published. Its worker calls this between its starts."""
+        entry = self._pods.get(volumes.pod["metadata"]["uid"])
+        if entry is None or not entry.is_provided or (entry.settled.is_set() and not has_new):
             return
-        if published.path == str(volume.target) and not published.is_device:
-            await self._change(entry, kubelet_paths.show, volume.target, kubelet_name(volume))
+        own = [volume for volume in volumes.volumes.values() if _is_at_target(volume)]
+        folders = {volume.target.parent for volume in own if _belongs_there(volumes, volume)}
+        for folder in (*sorted(folders), entry.directory / SUBPATHS):
+            await self._change(entry, kubelet_paths.move, folder)
+        if Interest.READS_VOLUMES in self._interests.values():
+            for volume in own:
+                await self._change(entry, kubelet_paths.show, volume.target, kubelet_name(volume))
+        entry.settled.set()
 
     async def forget(self, uid: str) -> None:
         """Exclude a pod, and wait for a change of its directory that is in progress."""
         self._interests.pop(uid, None)
         if entry := self._pods.pop(uid, None):
             async with entry.lock:
-                pass
+                entry.settled.set()
 
     async def hide(self, uid: str) -> None:
         """Remove a pod's second mounts, before its volumes are unpublished. Raises OSError while a reader uses one."""
@@ -175,10 +183,20 @@ class KubeletLayout:
             raise VolumeDriverError(str(error), reason="FailedUnMount") from error
 
     async def _provide(self, entry: _Pod, kubelet_pods: Path) -> None:
-        uid = entry.directory.name
         await self._change(entry, kubelet_paths.create, kubelet_pods)
-        for volume in self._volumes_of(uid):
-            await self.show(uid, volume)
+        entry.is_provided = True
+        entry.settled.clear()
+        if volumes := self._volumes_of(entry.directory.name):
+            volumes.wake()
+
+    async def _wait_for_others(self, reader: str) -> None:
+        """Wait for the running pods. A reader without mount propagation sees only what is there at its start."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(TIMEOUT_SECONDS):
+                for uid, entry in list(self._pods.items()):
+                    volumes = self._volumes_of(uid)
+                    if uid != reader and volumes is not None and volumes.ready:
+                        await entry.settled.wait()
 
     async def _change(self, entry: _Pod, change: Callable[..., None], *arguments: object) -> None:
         async with entry.lock:
@@ -189,10 +207,21 @@ class KubeletLayout:
             self._record_event(entry.pod, "Warning", REASON, f"Add-ons cannot find this pod's volumes: {problem}")
 
 
+def _belongs_there(volumes: PodVolumes, volume: PodVolume) -> bool:
+    """Return whether the folder of a volume's driver has only mounts. A broker chooses its own paths."""
+    neighbours = [other for other in volumes.volumes.values() if other.driver is volume.driver]
+    return all(map(is_mount, neighbours)) and not isinstance(volume.driver, VolumeBroker)
+
+
+def _is_at_target(volume: PodVolume) -> bool:
+    published = volume.published
+    return published is not None and published.path == str(volume.target) and not published.is_device
+
+
 async def _problem_of(work: Awaitable[None]) -> str:
     """Do the work, and return why it failed, or ''."""
     try:
-        async with asyncio.timeout(SHOW_SECONDS):
+        async with asyncio.timeout(TIMEOUT_SECONDS):
             await work
     except (VolumeDriverError, OSError) as error:
         return str(error) or "timed out"

@@ -14,8 +14,11 @@ the name of a kubelet's volume plugin, because a kubelet that is installed later
 import errno
 import os
 from contextlib import suppress
+from itertools import permutations
 from pathlib import Path
 
+from windlass import VolumeDriverError
+from windlass.libc import checked, libc
 from windlass.plugin.hostfs import mounts, trees
 from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.subpaths import bind_subpath
@@ -23,6 +26,10 @@ from windlass_hostagent.pods.volumes.subpaths import bind_subpath
 RECORD = "kubelet"
 PREFIX = "windlass.dev~"
 VIEWS = f"{VOLUMES}/{PREFIX}views"
+FORMER = "former-mounts"
+"""In the data directory: a folder that was moved, until its mounts are removed."""
+AT_FDCWD = -100
+RENAME_EXCHANGE = 2
 
 
 def recorded(pod_dir: Path) -> Path | None:
@@ -49,18 +56,60 @@ def create(pod_dir: Path, kubelet_pods: Path) -> None:
     directory.chmod(0o700)  # it protects Secrets as the data directory does, and a CSI volume may have created it
 
 
-def move(pod_dir: Path, folder: Path) -> None:
-    """Put a driver's folder, or that of the subPaths, into the kubelet's directory. One that exists is not moved."""
+def place(pod_dir: Path, folder: Path) -> None:
+    """Create a driver's folder, or that of the subPaths, in the kubelet's directory. One that exists stays."""
     directory = recorded(pod_dir)
     if directory is None:
         return
-    destination = directory / SUBPATHS if folder == pod_dir / SUBPATHS else directory / VOLUMES / (PREFIX + folder.name)
+    destination = _destination(directory, folder.relative_to(pod_dir))
     if not os.path.lexists(folder):
         folder.parent.mkdir(exist_ok=True, mode=0o750)
         folder.symlink_to(destination)
     if folder.is_symlink():  # a container that runs the node keeps only the data directory
         directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         destination.mkdir(parents=True, exist_ok=True)
+
+
+def move(pod_dir: Path, folder: Path) -> None:
+    """Move such a folder's mounts there. Their paths lead to the same files at every moment, and after a crash."""
+    directory = recorded(pod_dir)
+    points = [] if folder.is_symlink() else _movable_mounts(folder)
+    if directory is None or not points:
+        return
+    destination = _destination(directory, folder.relative_to(pod_dir))
+    former = pod_dir / FORMER
+    _remove_mount_points(former)
+    try:
+        _remove_mount_points(directory / VIEWS)  # they would be a second match
+        for point in points:
+            bind_subpath(str(folder), str(point), destination / point)
+        former.symlink_to(destination)
+        _exchange(former, folder)
+    except (OSError, VolumeDriverError):
+        _remove_mount_points(destination)
+        raise
+    with suppress(OSError):  # if one is busy, `hide` removes it
+        _remove_mount_points(former)
+
+
+def _destination(directory: Path, folder: Path) -> Path:
+    return directory / SUBPATHS if folder == Path(SUBPATHS) else directory / VOLUMES / (PREFIX + folder.name)
+
+
+def _movable_mounts(folder: Path) -> list[Path]:
+    """Return a folder's mounts, relative to it. Return none if a volume is no mount, or has a mount inside."""
+    real = folder.resolve()
+    points = [Path(point.path).relative_to(real) for point in mounts.mounts_at_or_below(str(folder))]
+    if any(one.is_relative_to(other) for one, other in permutations(points, 2)):
+        return []
+    if points and folder.name != SUBPATHS and set(os.listdir(folder)) != set(map(str, points)):  # noqa: PTH208
+        return []
+    return points
+
+
+def _exchange(one: Path, other: Path) -> None:
+    result = libc.renameat2(AT_FDCWD, os.fsencode(one), AT_FDCWD, os.fsencode(other), RENAME_EXCHANGE)
+    checked(result, f"exchange {other}")
 
 
 def show(pod_dir: Path, target: Path, name: str) -> None:
@@ -83,6 +132,7 @@ def hide(pod_dir: Path) -> None:
     if directory is not None:
         trees.remove(str(directory / SUBPATHS))
         _remove_mount_points(directory / VIEWS)
+        _remove_mount_points(pod_dir / FORMER)
 
 
 def release(pod_dir: Path) -> None:
@@ -91,8 +141,9 @@ def release(pod_dir: Path) -> None:
     if directory is None:
         return
     hide(pod_dir)
+    for folder in list((directory / VOLUMES).glob(f"{PREFIX}*")):  # after a crash in `move`, one has no link
+        _remove_mount_points(folder)
     for link in _links(pod_dir):
-        _remove_mount_points(link.readlink())
         link.unlink()
     for folder in (directory / VOLUMES, directory):
         with suppress(OSError):  # the CSI plugin removes it with its last volume
@@ -111,7 +162,8 @@ def _links(pod_dir: Path) -> list[Path]:
 
 
 def _remove_mount_points(folder: Path) -> None:
-    mounts.unmount_all(str(folder))
+    if not folder.is_symlink():  # which `unmount_all` would follow
+        mounts.unmount_all(str(folder))
     with suppress(FileNotFoundError):
         _remove_unless_mounted(folder)
 

@@ -96,7 +96,6 @@ class VolumeManager:
         self._by_source = {source: name for name, driver in drivers.items() for source in driver.sources}
         broker = self._drivers.get(self._by_source.get(CSI, ""))
         self.broker = broker if isinstance(broker, VolumeBroker) else None
-        self.layout = KubeletLayout(node.data_dir, self.broker, self._volumes_of, node.record_event)
         self._clock = clock
         self._objects = WatchedObjects(client, clock, self._object_changed)
         self._read = ObjectFetcher(client)
@@ -116,6 +115,7 @@ class VolumeManager:
         self._tokens = PodTokens(client, clock)
         self._unpacker = Unpacker(node.record_event)
         self._pods: dict[str, PodVolumes] = {}
+        self.layout = KubeletLayout(node.data_dir, self.broker, self._pods.get, node.record_event)
         self._readers: dict[Key, set[tuple[str, str]]] = {}
         self._due = asyncio.Event()
         self._next_refresh = float("inf")
@@ -136,6 +136,7 @@ class VolumeManager:
         if entry.take(pod):
             self._due.set()
         if entry.ready:
+            await self.layout.settle(entry, has_new=False)
             return Mounted(ready=True)
         async with entry.lock:
             await self._publish_due(entry, absent_only=True)
@@ -143,6 +144,7 @@ class VolumeManager:
         if due_at is not None and due_at < self._next_refresh:  # each wake-up looks at all pods
             self._due.set()
         if entry.ready:
+            await self.layout.settle(entry, has_new=True)
             return Mounted(ready=True)
         waits = [v.retry_at - self._clock.monotonic() for v in entry.volumes.values() if v.published is None]
         return Mounted(ready=False, retry_seconds=max(0.0, min(waits)))
@@ -344,9 +346,6 @@ class VolumeManager:
     def _pod_dir(self, uid: str) -> Path:
         return self._node.data_dir / "pods" / uid
 
-    def _volumes_of(self, uid: str) -> list[PodVolume]:
-        return list(self._pods[uid].volumes.values()) if uid in self._pods else []
-
     def _calling(self, volume: PodVolume) -> AbstractContextManager[None]:
         return self.uses.calls.as_before(volume.use.persistent_volume) if volume.use else nullcontext()
 
@@ -430,7 +429,6 @@ class VolumeManager:
         stale = volume.stale
         volume.succeeded(published, self._clock.monotonic())
         volume.stale = stale
-        await self.layout.show(entry.pod["metadata"]["uid"], volume)
         if volume.use is not None:
             self._health.follow(volume.use)
             for notify in self.on_claim_published:
@@ -452,7 +450,7 @@ class VolumeManager:
         await _check_not_lost(pod, volume.spec)
         if self.broker is not None and volume.source == "hostPath":
             await self.broker.prepare_pod(pod)
-        self.layout.place_volume(pod["metadata"]["uid"], volume)
+        self.layout.place_volume(entry, volume)
         volume.target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
         request = PublishRequest(
             pod=pod,

@@ -67,8 +67,10 @@ def test_a_backup_agent_reads_earlier_and_later_pods_across_a_restart(runtime, p
         assert pods.until(lambda: pods.kubectl("exec", "agent", "--", "echo", "up", check=False) == "up\n")
         assert backed_up(pods, "early") == "one"
         assert backed_up(pods, "late") == "two"
+        assert pods.kubectl("exec", "early", "--", "cat", "/key", "/data/note") == "oneone"
+        assert pods.main("early")["restartCount"] == 0
         in_data_directory = [point.path for point in mounts.mounts_at_or_below(str(node.cluster.data_dir))]
-        assert [path for path in in_data_directory if uid_of(pods, "late") in Path(path).parts] == []
+        assert [path for path in in_data_directory if "pods" in Path(path).parts] == []
 
         late = node.kubelet_dir / "pods" / uid_of(pods, "late")
         pods.kubectl("delete", "pod", "late")

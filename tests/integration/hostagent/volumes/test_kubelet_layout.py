@@ -1,8 +1,10 @@
 """`/var/lib/kubelet/pods`, as Velero's node agent reads it and as node-exporter skips it."""
 
+import asyncio
 import shutil
 import stat
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,6 +12,7 @@ from tests.support.agent_volumes import Box
 from windlass.errors import VolumeDriverError
 from windlass.plugin.hostfs import mounts
 from windlass_hostagent.cleanup import clean_up, release_volumes
+from windlass_hostagent.pods.volumes import kubelet_paths
 from windlass_storage.binding import UnstagedDriver, publish, unpublish
 from windlass_storage.csi.driver import CsiDriver
 
@@ -40,6 +43,7 @@ class Node(Box):
     def __init__(self, directory, pod):
         super().__init__(directory / "data")
         self.root, self.disk, self._pod = directory / "kubelet", directory / "disk", pod
+        self._syncs, self.has_workers = [], True
         self.disk.mkdir()
         (self.disk / "note").write_text("precious")
         self.drivers["csi"] = CsiDriver(self.root, self.data_dir / "volumes/csi", "n1")
@@ -55,9 +59,19 @@ class Node(Box):
         spec = {"claimRef": reference, "accessModes": ["ReadWriteOnce"], **source}
         self.client.put("persistentvolumes", name, namespace="", spec=spec)
 
+    async def mount(self, pod):
+        """As a pod's worker does, sync again at each wake-up."""
+
+        def wake():
+            self._syncs.append(asyncio.create_task(self.mount(pod)) if self.has_workers else asyncio.sleep(0))
+
+        return await self.manager.mount(pod, (), wake)
+
     async def start(self, *sources, **fields):
         pod = self._pod(*sources, **fields)
         assert (await self.mount(pod)).ready, self.events
+        while self._syncs:
+            await self._syncs.pop()
         return pod
 
     async def start_reader(self):
@@ -165,16 +179,71 @@ async def test_only_root_enters_a_pods_directory(node):
     assert stat.S_IMODE((node.root / "pods/uid-1").stat().st_mode) == 0o700
 
 
-async def test_no_mount_of_a_later_pod_is_outside_what_a_monitor_skips(node):
-    await node.start_monitor()
+@pytest.mark.parametrize("is_running", [False, True], ids=["later pod", "running pod"])
+async def test_no_mount_is_outside_what_a_monitor_skips(node, is_running):
+    if not is_running:
+        await node.start_monitor()
     pod = await node.start(CLAIM, SECRET, MEMORY, mounts=[*uses("vol", subPath="note"), *uses("vol1", "vol2")])
     given = await node.manager.container_mounts(pod, pod["spec"]["containers"][0], {})
+    Path(given[2].host_path, "state").write_text("kept")
+    await node.start_monitor()
     assert node.mounted() == []
     assert Path(given[0].host_path).read_text() == "precious"
+    assert Path(given[1].host_path, "a").read_text() == "1"
+    assert Path(given[2].host_path, "state").read_text() == "kept"
+    assert node.events == []
 
 
-async def test_a_monitor_adds_no_mounts_for_an_earlier_pod(node):
-    await node.start(CLAIM, DISK)
+async def test_only_a_pods_own_worker_moves_its_mounts(node):
+    await node.start(CLAIM)
+    node.has_workers = False
+    await node.start_monitor()
+    assert [point.path for point in node.mounted()] == [str(node.volume("local"))]
+
+
+async def test_a_volume_with_a_mount_inside_is_not_moved(node):
+    (node.disk / "inner").mkdir()
+    await node.start(CLAIM)
+    mounts.mount_tmpfs(str(node.volume("local") / "inner"))
+    (node.volume("local") / "inner/state").write_text("kept")
+    await node.start_reader()
+    assert (node.volume("local") / "inner/state").read_text() == "kept"
+    assert (node.found("pv-data") / "note").read_text() == "precious"
+
+
+async def test_a_folder_with_a_volume_that_is_no_mount_is_not_moved(node):
+    await node.start(CLAIM)
+    node.volume("local", "plain").mkdir()
+    await node.start_monitor()
+    assert node.volume("local", "plain").is_dir()
+
+
+async def test_a_former_mount_that_was_busy_is_removed_with_the_pod(node):
+    await node.start(CLAIM)
+    with (node.volume("local") / "note").open():
+        await node.start_monitor()
+    assert (node.volume("local") / "note").read_text() == "precious"
+    await node.manager.unmount("uid-1")
+    assert node.mounted() == []
+    assert (node.disk / "note").read_text() == "precious"
+
+
+@pytest.mark.parametrize("error", [OSError("no exchange"), RuntimeError("crash")], ids=["unsupported", "crash"])
+async def test_a_move_that_does_not_finish_loses_nothing_and_leaves_nothing(node, monkeypatch, tmp_path, error):
+    monkeypatch.setattr(kubelet_paths, "_exchange", Mock(side_effect=error))
+    await node.start(CLAIM)
+    kubelet_paths.create(node.data_dir / "pods/uid-1", node.root / "pods")
+    with pytest.raises(type(error)):
+        kubelet_paths.move(node.data_dir / "pods/uid-1", node.volume("local").parent)
+    assert (node.volume("local") / "note").read_text() == "precious"
+    await node.manager.unmount("uid-1")
+    assert mounts.mounts_at_or_below(str(tmp_path)) == []
+    assert list((node.data_dir / "pods/uid-1").iterdir()) == []
+    assert (node.disk / "note").read_text() == "precious"
+
+
+async def test_a_monitor_adds_no_mount_for_files_on_the_disk(node):
+    await node.start(DISK)
     await node.start_monitor()
     assert mounts.mounts_at_or_below(str(node.root / "pods/uid-1")) == []
 
@@ -295,10 +364,11 @@ async def test_without_the_csi_plugin_nothing_is_created_there(node):
 
 
 async def test_removal_never_enters_a_mount_that_has_appeared_meanwhile(node, monkeypatch):
-    await node.start(CLAIM)
+    await node.start(DISK)
+    (node.volume("empty-dir") / "state").write_text("kept")
     await node.start_reader()
     with monkeypatch.context() as patch:
         patch.setattr(mounts, "unmount_all", lambda _path: None)
         with pytest.raises(VolumeDriverError, match="busy"):
             await node.manager.unmount("uid-1")
-    assert (node.disk / "note").read_text() == "precious"
+    assert (node.volume("empty-dir") / "state").read_text() == "kept"

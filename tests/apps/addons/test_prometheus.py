@@ -28,10 +28,10 @@ TARGETS = {
     *(("kubelet", node, path) for node in NODES for path in ("/metrics", "/metrics/cadvisor", "/metrics/probes")),
 }
 WORKLOADS = {
-    "node-exporter.yaml": ["daemonset/node-exporter"],
     "prometheus.yaml": ["statefulset/prometheus", "deployment/alertmanager"],
+    "node-exporter.yaml": ["daemonset/node-exporter"],
 }
-"""By file, in the order of installation. Only pods that start after node-exporter have their mounts in /var/lib/kubelet."""
+"""By file, in the order of installation. node-exporter is last, so that the others' mounts have to be moved."""
 
 
 class Prometheus:

@@ -1,8 +1,3 @@
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: monitoring
----
 # It sees the node as it does with kube-prometheus-stack, and excludes the same mounts.
 apiVersion: apps/v1
 kind: DaemonSet

@@ -1,4 +1,9 @@
 apiVersion: v1
+kind: Namespace
+metadata:
+  name: monitoring
+---
+apiVersion: v1
 kind: ServiceAccount
 metadata: {name: prometheus, namespace: monitoring}
 ---

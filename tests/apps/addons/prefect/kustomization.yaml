@@ -1,0 +1,2 @@
+namespace: prefect
+resources: [install.yaml]

@@ -13,7 +13,8 @@ each pod. Start at `manager.py`. For a claim, the steps are:
 
 `objects.py` and `tokens.py` supply what ConfigMap, Secret and token volumes show, and keep it current. `unsent/` keeps
 a pod from ending as if its writes were stored while only this node has them. `archives.py` and `spares.py` implement
-the annotations with which Compose copies a project's files.
+the annotations with which Compose copies a project's files. `kubelet_layout.py` puts the mounts where add-ons such as
+Velero expect them.
 
 The agent is root, and a container can replace any path in its volume with a link at any time. So checking a path is not
 enough: the kernel must resolve it beneath the volume, as in `subpaths.py`.

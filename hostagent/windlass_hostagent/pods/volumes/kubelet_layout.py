@@ -154,7 +154,7 @@ class KubeletLayout:
         if entry is None or not entry.is_provided or (entry.settled.is_set() and not has_new):
             return
         own = [volume for volume in volumes.volumes.values() if _is_at_target(volume)]
-        folders = {volume.target.parent for volume in own if _belongs_there(volumes, volume)}
+        folders = {volume.target.parent for volume in own}
         for folder in (*sorted(folders), entry.directory / SUBPATHS):
             await self._change(entry, kubelet_paths.move, folder)
         if Interest.READS_VOLUMES in self._interests.values():

@@ -211,6 +211,16 @@ async def test_a_volume_with_a_mount_inside_is_not_moved(node):
     assert (node.found("pv-data") / "note").read_text() == "precious"
 
 
+async def test_a_subpath_with_a_mount_inside_is_not_moved(node):
+    (node.disk / "part/inner").mkdir(parents=True)
+    pod = await node.start(CLAIM, mounts=uses("vol", subPath="part"))
+    (given,) = await node.manager.container_mounts(pod, pod["spec"]["containers"][0], {})
+    mounts.mount_tmpfs(f"{given.host_path}/inner")
+    Path(given.host_path, "inner/state").write_text("kept")
+    await node.start_monitor()
+    assert Path(given.host_path, "inner/state").read_text() == "kept"
+
+
 async def test_a_folder_with_a_volume_that_is_no_mount_is_not_moved(node):
     await node.start(CLAIM)
     node.volume("local", "plain").mkdir()

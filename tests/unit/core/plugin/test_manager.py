@@ -49,7 +49,7 @@ def test_what_a_distribution_says_of_itself_is_parsed_once(make_plugin, monkeypa
     read, asked = entry_point.dist.read_text, []
     monkeypatch.setattr(entry_point.dist, "read_text", lambda name: asked.append(name) or read(name))
     load(entry_point)
-    assert asked == ["METADATA"]
+    assert asked == ["METADATA", "entry_points.txt"]
 
 
 @pytest.mark.parametrize("name", ["../../bin/ls", "os", "/bin/sh", "plug_good:register_runtimes"])

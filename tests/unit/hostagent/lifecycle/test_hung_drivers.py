@@ -2,7 +2,7 @@
 
 import asyncio
 from dataclasses import replace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -18,7 +18,7 @@ class Drivers:
     """The network and the volumes of a node. The method named `hangs` never returns from its first call."""
 
     def __init__(self, node, hangs):
-        self.hangs, self.note = hangs, Mock()
+        self.hangs, self.note, self.layout = hangs, Mock(), AsyncMock()
         node.context.network = node.context.volumes = self
         status = node.runtime.pod_sandbox_status
 

@@ -172,8 +172,7 @@ class _Builds:
         """Return a service's image, and first build those that it may start from."""
         if name in dependents:
             raise ComposeError(f"services.{name}.build: the builds form a cycle: {' -> '.join([*dependents, name])}")
-        if name not in self._placed_platforms:
-            self._placed_platforms[name] = await self._platform_of_placement(name)
+        await self._find_platforms()
         if self._key(name) not in self._images:
             for prerequisite in self._prerequisites(name):
                 await self.image_of(prerequisite, (*dependents, name))
@@ -184,6 +183,12 @@ class _Builds:
             except WindlassError as error:
                 raise ComposeError(f"services.{name}.build: {error}") from error
         return self._images[self._key(name)]
+
+    async def _find_platforms(self) -> None:
+        """Find those of all builds before the first, which is tagged for every service that shares it."""
+        for name, service in self.project.model["services"].items():
+            if service.get("build") and name not in self._placed_platforms:
+                self._placed_platforms[name] = await self._platform_of_placement(name)
 
     async def _platform_of_placement(self, name: str) -> str:
         """Return the platform of the nodes that a service's constraints choose, or '' if it makes no difference."""
@@ -196,7 +201,7 @@ class _Builds:
         if name in self.adopted or name in self.skipped:
             return name
         service = self.project.model["services"][name]
-        platform = service.get("platform") or self._placed_platforms[name]
+        platform = service.get("platform") or self._placed_platforms.get(name, "")
         return json.dumps([service.get("build"), platform], sort_keys=True)
 
     def _prerequisites(self, name: str) -> Iterator[str]:

@@ -122,6 +122,23 @@ async def test_the_result_of_a_builder_outside_the_daemon_is_loaded(build, tmp_p
     assert (tmp_path / "untagged").exists()
 
 
+async def test_a_build_is_tagged_for_the_later_services_that_share_it(build, tmp_path, monkeypatch):
+    docker = write_files(tmp_path, {"docker": f"#!{sys.executable}\n{FAILING_DOCKER}"}) / "docker"
+    docker.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    shared = {"build": {"dockerfile_inline": "FROM a"}}
+    services = {
+        "app": shared,
+        "db": {"image": "db"},
+        "tool": {"build": {"dockerfile_inline": "FROM b"}},
+        "worker": shared,
+    }
+    with pytest.raises(ComposeError, match="`docker build` failed with status 3"):
+        await build(services)
+    arguments, _, _ = json.loads((tmp_path / "docker.json").read_text())
+    assert [one for one in arguments if one.startswith("--tag=shop")] == ["--tag=shop-app", "--tag=shop-worker"]
+
+
 async def test_the_keys_become_options_of_docker_build(build, project, tmp_path, monkeypatch):
     docker = write_files(tmp_path, {"docker": f"#!{sys.executable}\n{FAILING_DOCKER}"}) / "docker"
     docker.chmod(0o755)

@@ -4,6 +4,8 @@ import time
 from datetime import datetime
 from typing import Any
 
+import orjson
+
 from windlass.cli.local.api import REPORTS
 from windlass.cli.local.output import progress, warn
 from windlass.cli.local.ready import (
@@ -59,6 +61,8 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
             return f"reach the API server at {api.server} ({body.decode()})"
         if code != 200:
             return f"register node {node} ({error_message(code, body)})"
+        if error := _webhook_error(api, node):
+            return f"renew its Lease ({error}; `windlass why -A` shows the fix)"
         return f"report that node {node} is Ready"
 
     wait_until(is_alive, processes, name, problem, goal=goal)
@@ -67,6 +71,15 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
         warn(f"node {node} is not Ready, and starts only host-network pods: {reason.removeprefix(NO_NETWORK_PLUGIN)}")
         return False
     return True
+
+
+def _webhook_error(api: Api, node: str) -> str:
+    """Return why an admission webhook keeps a node from writing its Lease, or ''. It sends a dry run."""
+    lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": node}}
+    collection = node_lease_path(node).rpartition("/")[0]
+    code, body = api.fetch(f"{collection}?dryRun=All", {"Content-Type": "application/json"}, orjson.dumps(lease))
+    message = error_message(code, body) if code >= 400 else ""
+    return message if "webhook" in message else ""
 
 
 def wait_for_current_degradations(api: Api, node: str, since: datetime) -> None:

@@ -173,4 +173,6 @@ async def _explain_missing_address(service: Obj, cluster: ClusterReader) -> Find
 def _without_address(events: Sequence[Obj]) -> Problem:
     fix = "Free the port or the address that it needs, or use `type: NodePort`."
     evidence = [event_line(event) for event in events[:1]] or ["no load balancer has acted on it"]
+    if "no address pool is configured" in evidence[0]:
+        fix = "Give MetalLB or your load balancer an address. For the built-in one, set `pools` or `node_addresses`."
     return Problem("NoExternalAddress", "The load balancer has no address.", fix, evidence, severity="warning")

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass_diagnosis.checks import exits, images, nodes
+from windlass_diagnosis.checks import exits, images, nodes, services
 from windlass_diagnosis.checks.backends import closed_port
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.reader import Socket
@@ -104,3 +104,9 @@ def test_the_fix_for_a_pinned_image_says_that_imports_have_no_digest():
     pinned = pulling("dial tcp: no such host", image=f"example.org/app@sha256:{'0' * 64}")
     assert "An imported image has no digest" in images.explain(pinned, []).fix
     assert "digest" not in images.explain(pulling("dial tcp: no such host"), []).fix
+
+
+def test_a_service_without_a_pool_is_not_told_to_free_a_port():
+    event = {"reason": "SyncLoadBalancerFailed", "message": "no address pool is configured", "metadata": {}}
+    assert "MetalLB" in services._without_address([event]).fix
+    assert "Free the port" in services._without_address([{**event, "message": "port 80 is taken"}]).fix

@@ -1,14 +1,15 @@
 """One pod's directory in `/var/lib/kubelet/pods`. Everything here blocks, is safe to repeat, and raises OSError.
 
     DATA/pods/UID/kubelet           -> KUBELET/pods/UID
-    DATA/pods/UID/volumes/DRIVER    -> KUBELET/pods/UID/volumes/windlass.dev~DRIVER
+    DATA/pods/UID/volumes/DRIVER    -> KUBELET/pods/UID/volumes/windlass.dev~DRIVER/~mounts
     DATA/pods/UID/volume-subpaths   -> KUBELET/pods/UID/volume-subpaths
 
 The first link records the directory, and removal touches nothing else. The other two move mounts there. They replace a
 target's parent, so a driver gets the same path in both layouts.
 
-`volumes/windlass.dev~views` has the volumes that would be missing under the kubelet's name for them. No directory has
-the name of a kubelet's volume plugin, because a kubelet that is installed later would delete the files in it.
+`volumes/windlass.dev~views` has each volume under the kubelet's name for it. The mounts are one level deeper, because a
+pod's name for one volume can be the PersistentVolume's name of another. No directory has the name of a kubelet's volume
+plugin, because a kubelet that is installed later would delete the files in it.
 """
 
 import errno
@@ -80,7 +81,7 @@ def move(pod_dir: Path, folder: Path) -> None:
     former = pod_dir / FORMER
     _remove_mount_points(former)
     try:
-        _remove_mount_points(directory / VIEWS)  # they would be a second match
+        _remove_mount_points(directory / VIEWS)  # they are mounts too, and become links
         for point in points:
             bind_subpath(str(folder), str(point), destination / point)
         former.symlink_to(destination)
@@ -93,7 +94,9 @@ def move(pod_dir: Path, folder: Path) -> None:
 
 
 def _destination(directory: Path, folder: Path) -> Path:
-    return directory / SUBPATHS if folder == Path(SUBPATHS) else directory / VOLUMES / (PREFIX + folder.name)
+    if folder == Path(SUBPATHS):
+        return directory / SUBPATHS
+    return directory / VOLUMES / (PREFIX + folder.name) / "~mounts"
 
 
 def _movable_mounts(folder: Path) -> list[Path]:
@@ -120,7 +123,7 @@ def show(pod_dir: Path, target: Path, name: str) -> None:
     view = directory / VIEWS / name
     if not target.parent.is_symlink():
         bind_subpath(str(target), ".", view)
-    elif name != target.name and not os.path.lexists(view):
+    elif not os.path.lexists(view):
         view.parent.mkdir(parents=True, exist_ok=True)
         # Relative, because each reader mounts the directory at a path of its own.
         view.symlink_to(os.path.relpath(target.parent.readlink() / target.name, view.parent))

@@ -135,6 +135,18 @@ async def test_a_persistent_volume_with_the_name_of_the_pods_volume_is_found_onc
     assert (node.found("vol") / "note").read_text() == "precious"
 
 
+async def test_a_persistent_volume_with_the_name_of_another_volume_is_found_once(node, start_with_reader):
+    node.bind("vol1", local={"path": str(node.disk)})
+    other = {"volumeName": "pv-other"}
+    node.client.put("persistentvolumeclaims", "other", spec=other, status={"phase": "Bound"})
+    reference = {"namespace": "default", "name": "other", "uid": "uid-other"}
+    (node.disk / "other").mkdir()
+    spec = {"claimRef": reference, "accessModes": ["ReadWriteOnce"], "local": {"path": str(node.disk / "other")}}
+    node.client.put("persistentvolumes", "pv-other", namespace="", spec=spec)
+    await start_with_reader(CLAIM, {"persistentVolumeClaim": {"claimName": "other"}})
+    assert (node.found("vol1") / "note").read_text() == "precious"
+
+
 async def test_a_claim_that_a_pod_uses_twice_is_found_once(node, start_with_reader):
     await start_with_reader(CLAIM, CLAIM)
     assert (node.found("pv-data") / "note").read_text() == "precious"

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import ssl
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -203,7 +204,9 @@ def test_made_up_requests_make_no_series(api, configmaps):
     labels = {line.partition("{")[2] for line in after}
     verbs = {part for line in labels for part in line.split(",") if part.startswith("verb=")}
     assert len(verbs) <= 10, verbs
-    assert len(after - seen) < 40
+    # A rare verb may first reach a real resource in the second round. Each such pair has dozens of buckets.
+    new_labels = {re.sub(r'le="[^"]*"', "", line.partition("{")[2]) for line in after - seen}
+    assert len(new_labels) < 25, new_labels
     settled = round_of(MADE_UP)
     assert len(settled - after) <= 4, settled - after
 

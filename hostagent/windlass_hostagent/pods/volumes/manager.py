@@ -598,6 +598,8 @@ class VolumeManager:
                 target = folder / VOLUMES / driver_name / name
                 use = await self.uses.recorded(uid, name) if (folder / CLAIMS / name).exists() else None
                 try:
+                    if use:
+                        await self.unsent.before_unpublish(use.name)
                     with await self.uses.calls.for_teardown(use.persistent_volume) if use else nullcontext():
                         await self._unpublish(driver_name, str(target))
                 except VolumeDriverError as error:

@@ -118,6 +118,13 @@ class UnsentTracker:
             raise VolumeDriverError(f"the uploads of volume {name} wait until the agent has read its Node")
         await self._set_aside(volume)
 
+    async def before_unpublish(self, name: str) -> None:
+        """On a fenced node, set a volume's files aside first, as `VolumeFencer` requires. Raises VolumeDriverError."""
+        node = self._current()
+        if node is None or is_fenced(node):
+            async with self._uses.lock(name):
+                await self.set_aside_if_fenced(name)
+
     async def run(self) -> None:
         """Poll until cancelled."""
         await self._load()

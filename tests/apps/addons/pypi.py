@@ -3,6 +3,7 @@
 import json
 from contextlib import contextmanager
 from pathlib import Path
+from urllib.parse import urljoin
 
 from tests.apps.addons.rig import APPS, SYSTEM_PATH
 from tests.support.waiting import wait_until
@@ -42,6 +43,9 @@ def request(rig, method, url, body=None, *options):
     """Send JSON from the first node, once, and return the response's JSON, if it has any."""
     if body is not None:
         options = (*options, "--json", json.dumps(body))
+    # A node's rules for a Service follow its pod's readiness by a moment.
+    waiting = ("--retry", 10, "--retry-connrefused", "--retry-delay", 1)
+    rig.nodes[0].run("curl", "--silent", "--head", *waiting, urljoin(url, "/"))
     curl = ("curl", "--silent", "--show-error", "--fail-with-body", "--max-time", TIMEOUT_SECONDS)
     text = rig.nodes[0].run(*curl, "--request", method, *options, url)
     return json.loads(text) if text else None

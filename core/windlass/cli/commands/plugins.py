@@ -28,7 +28,7 @@ from windlass.cli.machine_checks import (
 from windlass.cli.machine_plugins import MachinePlugins, describe_unread
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
-from windlass.cli.scaffold import SUMMARIES, Scaffold
+from windlass.cli.scaffold import LICENSES, SUMMARIES, WORKFLOW, Scaffold, git_user_name
 from windlass.cli.uninstalling import distribution_of, find_dependents, find_leftovers, find_obstacles
 from windlass.config import load_config
 from windlass.config.interpreter import OWN_PYTHON
@@ -327,11 +327,34 @@ def trace(data_dir: DataDir, config_path: Path | None) -> None:
 @plugins.command("new")
 @click.option("--type", "kind", type=click.Choice(list(SUMMARIES)), required=True, help="Type of plugin to create.")
 @click.option("--directory", type=DIRECTORY, default=Path(), help="Parent directory of the new project.")
+@click.option("--author", metavar="NAME", help="Author and copyright holder. Defaults to Git's user.name.")
+@click.option(
+    "--license",
+    "license_name",
+    type=click.Choice(LICENSES),
+    default=LICENSES[0],
+    show_default=True,
+    help="License of the project.",
+)
+@click.option(
+    "--windlass-repository",
+    "repository",
+    metavar="URL",
+    default="",
+    help="Git repository from which the project's workflow installs Windlass.",
+)
 @click.argument("name")
-def new(kind: str, directory: Path, name: str) -> None:
-    """Create a plugin project with passing tests."""
-    for path in Scaffold(kind, name).write(directory):
+def new(kind: str, directory: Path, author: str | None, license_name: str, repository: str, name: str) -> None:
+    """Create a plugin project with passing tests.
+
+    It has a README, a license, and a GitHub workflow that runs the tests and publishes each release.
+    """
+    if author is None:
+        author = git_user_name(directory)
+    for path in Scaffold(kind, name, author, license_name, repository).write(directory):
         click.echo(path)
+    if not repository:
+        click.echo(f"note: before you push, set WINDLASS_REPOSITORY in {directory / name / WORKFLOW}", err=True)
     if is_core_alone() and kind != "store":
         click.echo(f"warning: {needs_full_install(f'a project of type {kind}')}", err=True)
     project = shlex.quote(str(directory / name))

@@ -86,6 +86,8 @@ class Site:
 
     def __init__(self, directory):
         self.directory, self.addresses, self._seen = directory, {}, {}
+        self.on_websocket = None
+        """If set, it is awaited with each WebSocket and its request."""
         authority = CertificateAuthority(directory)
         self.tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=authority.certificate_path)
         self.tls.verify_mode = ssl.CERT_OPTIONAL
@@ -146,11 +148,11 @@ class Site:
             "as": {name.removeprefix("impersonate-"): request.headers.getall(name) for name in names},
         }
         seen = {key: value for key, value in seen.items() if value}
-        if request.path != "/socket":
+        if "Upgrade" not in request.headers:
             return web.json_response(seen, status=401 if request.path == "/unauthorized" else 200)
         response = web.WebSocketResponse()
         await response.prepare(request)
-        await response.send_json(seen)
+        await (self.on_websocket(response, request) if self.on_websocket else response.send_json(seen))
         await response.close()
         return response
 

@@ -4,7 +4,6 @@ import os
 import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -17,7 +16,8 @@ from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.options import FILE
 from windlass.client.access.failures import lost
-from windlass.client.messages import HttpRequest, HttpResponse, error_of
+from windlass.client.access.waiting import complete
+from windlass.client.messages import HttpRequest, HttpResponse, Transport, error_of
 from windlass.errors import ConfigError, UnavailableError
 
 if TYPE_CHECKING:
@@ -34,23 +34,32 @@ class Connection:
     kubeconfig: "Kubeconfig"
 
     def run(self, work: "Callable[[Client], Awaitable[T]]") -> T:
-        """Run a coroutine function with a client, and close the client."""
-        import asyncio  # noqa: PLC0415 - `get` needs no event loop
+        """Run a coroutine function with a client, and close the client. Its transport is an `HttpTransport`."""
+        return _run_in_loop(work, self.kubeconfig.transport)
 
-        from windlass.client.client import Client  # noqa: PLC0415
+    def run_light(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+        """Like `run`, but starts faster, because it does not import aiohttp.
 
-        async def with_client() -> T:
-            client = Client(self.kubeconfig.transport())
-            try:
-                return await work(client)
-            finally:
-                await client.close()
+        The client has all verbs, watches and `open_channels`, also for several tasks at once. It does not limit the
+        requests in flight.
+        """
+        from windlass.client.access.loop_waiting import LoopWaiter  # noqa: PLC0415 - imports asyncio
 
-        return _outside_event_loop(lambda: asyncio.run(with_client()))
+        if self.kubeconfig.options.proxy_url:
+            return self.run(work)
+        return _run_in_loop(work, lambda: self.kubeconfig.light_transport(LoopWaiter()))
+
+    def run_without_loop(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+        """Like `run_blocking`, but does not import asyncio either. `work` may await only the client."""
+        from windlass.client.client import Client  # noqa: PLC0415 - `get` needs none
+
+        if self.kubeconfig.options.proxy_url:
+            return self.run(work)
+        return complete(work(Client(self.kubeconfig.reader)))
 
     def run_blocking(self, work: "Callable[[Client], Awaitable[T]]") -> T:
         """Like `run`, but starts faster, because it does not import aiohttp. Each request blocks all of `work`."""
-        import asyncio  # noqa: PLC0415 - as in `run`
+        import asyncio  # noqa: PLC0415 - `get` needs no event loop
 
         from windlass.client.client import Client  # noqa: PLC0415
 
@@ -78,8 +87,8 @@ class Connection:
         if self.kubeconfig.options.proxy_url:
             response = self._get_through_proxy(request, timeout_seconds)
         else:
-            response = self.kubeconfig.reader.get(request, timeout_seconds)
-        if response.status >= HTTPStatus.MULTIPLE_CHOICES:
+            response = complete(self.kubeconfig.reader.request(request, timeout_seconds))
+        if response.status >= 300:
             raise error_of(response)
         try:
             return dict(orjson.loads(response.body))
@@ -89,7 +98,7 @@ class Connection:
             ) from None
 
     def _get_through_proxy(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
-        import asyncio  # noqa: PLC0415 - as in `run`
+        import asyncio  # noqa: PLC0415 - as in `run_blocking`
 
         async def send(client: "Client") -> HttpResponse:
             try:
@@ -98,6 +107,21 @@ class Connection:
                 raise lost(error) from error
 
         return self.run(send)
+
+
+def _run_in_loop(work: "Callable[[Client], Awaitable[T]]", create_transport: Callable[[], Transport]) -> T:
+    import asyncio  # noqa: PLC0415 - `get` needs no event loop
+
+    from windlass.client.client import Client  # noqa: PLC0415
+
+    async def with_client() -> T:
+        client = Client(create_transport())
+        try:
+            return await work(client)
+        finally:
+            await client.close()
+
+    return _outside_event_loop(lambda: asyncio.run(with_client()))
 
 
 def _outside_event_loop(function: Callable[[], T]) -> T:
@@ -111,7 +135,7 @@ def _outside_event_loop(function: Callable[[], T]) -> T:
 
 
 def _is_in_event_loop() -> bool:
-    import asyncio  # noqa: PLC0415 - as in `Connection.run`
+    import asyncio  # noqa: PLC0415 - as above
 
     try:
         asyncio.get_running_loop()

@@ -1,26 +1,41 @@
-"""The WebSockets of `exec` and `port-forward`. Importing this module imports aiohttp."""
+"""The WebSockets of `exec` and `port-forward`."""
 
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-import aiohttp
 import orjson
 
 from windlass.apimachinery.channels import CLOSE, ERROR, STDERR, STDOUT, V4, V5
 from windlass.apimachinery.types import Obj
+from windlass.client.access import websocket
 from windlass.client.client import Client
 from windlass.client.messages import HttpRequest
-from windlass.client.transport import HttpTransport
 from windlass.errors import ApiError
+
+if TYPE_CHECKING:
+    from aiohttp import ClientWebSocketResponse
+
+    Socket = ClientWebSocketResponse | websocket.WebSocket
 
 NO_UPGRADE = "Upgrade request required"
 """How the API server rejects a plain request for a stream, after authorization and admission have allowed it."""
 
 
+@runtime_checkable
+class _OpensWebSockets(Protocol):
+    def websocket(self, request: HttpRequest, protocols: Sequence[str]) -> "AbstractAsyncContextManager[Socket]": ...
+
+
+def can_open_channels(client: Client) -> bool:
+    """Return whether `open_channels` works with a client. It does not with one that calls a server in its process."""
+    return isinstance(client.transport, _OpensWebSockets)
+
+
 class Channels:
     """The numbered byte streams of an exec or port-forward session."""
 
-    def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+    def __init__(self, socket: "Socket") -> None:
         self._socket = socket
         self._is_closed = False
         self.was_cut = False
@@ -33,10 +48,10 @@ class Channels:
                 message = await self._socket.receive()
             except ConnectionError:  # aiohttp could not reply to a ping, but has the messages that followed it
                 continue
-            if message.type is aiohttp.WSMsgType.BINARY and message.data:
+            if message.type == websocket.BINARY and message.data:
                 yield message.data[0], message.data[1:]
-            elif message.type not in (aiohttp.WSMsgType.BINARY, aiohttp.WSMsgType.TEXT):
-                is_normal = message.type is aiohttp.WSMsgType.CLOSE and message.data == aiohttp.WSCloseCode.OK
+            elif message.type not in (websocket.BINARY, websocket.TEXT):
+                is_normal = message.type == websocket.CLOSE and message.data == websocket.NORMAL_CLOSURE
                 self.was_cut = not is_normal and not self._is_closed
                 return
 
@@ -61,7 +76,7 @@ class Channels:
 @asynccontextmanager
 async def open_channels(client: Client, path: str, params: Sequence[tuple[str, str]]) -> AsyncIterator[Channels]:
     """Open a WebSocket to a subresource of a pod. Raises ApiError."""
-    assert isinstance(client.transport, HttpTransport)
+    assert isinstance(client.transport, _OpensWebSockets)
     request = HttpRequest("GET", path, params, {"User-Agent": client.user_agent})
     async with client.transport.websocket(request, (V5, V4)) as socket:  # port-forward has no version 5
         yield Channels(socket)

@@ -15,9 +15,10 @@ from urllib.parse import urlsplit
 from windlass.apimachinery.types import Obj
 from windlass.certificates import Reloader
 from windlass.client.access import fields
-from windlass.client.access.blocking import BlockingReader, first_ready
 from windlass.client.access.exec_plugin import ExecPlugin
+from windlass.client.access.light import LightTransport, first_ready
 from windlass.client.access.options import AccessOptions
+from windlass.client.access.waiting import Waiter
 from windlass.config.text import read_text
 from windlass.errors import ApiError, ConfigError
 from windlass.serving.api_servers import SERVER_NAME, SERVERS_EXTENSION
@@ -92,6 +93,8 @@ class Kubeconfig:
         if not isinstance(listed, list) or settings.get("proxy-url") or not self.server.startswith("https://"):
             return
         others = [url for url in listed[:MAX_OTHER_SERVERS] if str(url).startswith("https://") and url != self.server]
+        if not others:
+            return
         names = {self.server: self.options.server_name, **dict.fromkeys(others, SERVER_NAME)}
         chosen = first_ready(names, self._tls())
         if chosen != self.server:
@@ -134,9 +137,17 @@ class Kubeconfig:
             return AccessOptions(server_name, proxy_url, fields.impersonation(user.settings), self._plugin(user))
 
     @cached_property
-    def reader(self) -> BlockingReader:
-        """A reader that authenticates as the context's user."""
-        return BlockingReader(self.server, self._reloader(), self.token, self.options)
+    def reader(self) -> LightTransport:
+        """A transport that blocks, and that a command's threads share."""
+        return self.light_transport(Waiter())
+
+    def light_transport(self, waiter: Waiter) -> LightTransport:
+        """Return a transport that authenticates as the context's user, but ignores `proxy-url`."""
+        return LightTransport(self.server, self._shared_tls, self.token, self.options, waiter)
+
+    @cached_property
+    def _shared_tls(self) -> Reloader[ssl.SSLContext] | None:
+        return self._reloader()
 
     def transport(self) -> "HttpTransport":
         """Return a transport that authenticates as the context's user. It picks up changed certificates."""

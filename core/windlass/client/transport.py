@@ -20,12 +20,12 @@ from yarl import URL
 
 from windlass.apimachinery.status import from_status
 from windlass.certificates import Reloader
-from windlass.client.access.blocking import CONNECT_SECONDS, REQUEST_SECONDS
 from windlass.client.access.exec_plugin import Credential
 from windlass.client.access.failures import lost, unreachable
+from windlass.client.access.light import CONNECT_SECONDS, REQUEST_SECONDS
 from windlass.client.access.options import AccessOptions, bearer
+from windlass.client.access.wire import keep_alive
 from windlass.client.asgi import InProcessTransport as InProcessTransport  # noqa: PLC0414 - imported from here too
-from windlass.client.blocking_connection import keep_alive
 from windlass.client.in_flight import Flow, InFlight, flow_of
 from windlass.client.messages import HttpRequest as HttpRequest  # noqa: PLC0414 - part of the Transport protocol
 from windlass.client.messages import HttpResponse as HttpResponse  # noqa: PLC0414

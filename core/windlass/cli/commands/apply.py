@@ -19,9 +19,9 @@ from windlass.cli.results import json_output, show_results
 from windlass.cli.submission import Submission, read_submission, submission_options
 from windlass.cli.terminal import report
 from windlass.cli.toolkit.sending import Sender
+from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import Client
 from windlass.client.manifests import ObjectResult
-from windlass.client.rollout import wait_until_ready
 from windlass.errors import ConfigError
 
 APPLIED = ("created", "configured", "unchanged")
@@ -85,16 +85,19 @@ def apply(  # noqa: PLR0913 - one per option
         )
 
     async def wait_for_results(client: Client) -> None:
+        from windlass.client.rollout import wait_until_ready  # noqa: PLC0415 - only --wait needs it
+
         show = partial(report, err=bool(output))
-        await wait_until_ready(client, results, timeout_seconds=timeout, report=show, warn=partial(report, err=True))
+        warn = partial(report, err=True)
+        await wait_until_ready(client, results, timeout_seconds=timeout, report=show, clock=BlockingClock(), warn=warn)
 
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
         with ExitStack() as cleanup:
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
-            results.extend(connection.run_blocking(partial(submit, submission=submission)))
+            results.extend(connection.run_without_loop(partial(submit, submission=submission)))
         _show(results, output, dry_run=dry_run, server_side=server_side)
         if wait and not dry_run:
-            connection.run_blocking(wait_for_results)
+            connection.run_without_loop(wait_for_results)
 
 
 def _show(results: Sequence[ObjectResult], output: str | None, *, dry_run: bool, server_side: bool) -> None:

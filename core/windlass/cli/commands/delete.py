@@ -26,6 +26,7 @@ from windlass.cli.toolkit.scope import Scope
 from windlass.cli.toolkit.selection import select_named, try_each
 from windlass.cli.toolkit.sending import Sender, result_of
 from windlass.cli.toolkit.targets import Target
+from windlass.client.access.waiting import BlockingClock
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import wait_until_deleted
 
@@ -102,8 +103,8 @@ def delete(  # noqa: PLR0913 - one per option
         targets = select_named(scope, arguments, selector, field_selector, everything=everything, paths=paths)
         results, succeeded = _delete_named(scope, targets, options, ignore_not_found or is_selecting or bool(paths))
     if wait and not dry_run:
-        until_deleted = partial(wait_until_deleted, timeout_seconds=timeout, report=click.echo)
-        scope.connection.run_blocking(lambda client: until_deleted(client, results))
+        until_deleted = partial(wait_until_deleted, timeout_seconds=timeout, report=click.echo, clock=BlockingClock())
+        scope.connection.run_without_loop(lambda client: until_deleted(client, results))
     sys.exit(0 if succeeded else 1)
 
 
@@ -127,7 +128,7 @@ def _delete_files(
     namespace = given_namespace()
     submission = read_submission(paths, recursive=recursive, namespace=namespace, is_deletion=True)
     sender = Sender(submission, namespace, scope.namespace, dry_run=dry_run)
-    results = scope.connection.run_blocking(partial(sender.delete, only_created=only_created))
+    results = scope.connection.run_without_loop(partial(sender.delete, only_created=only_created))
     show_results(results, dry_run=dry_run)
     if not results:
         click.echo(f"nothing to delete in namespace {submission.namespace or scope.namespace}")
@@ -146,7 +147,7 @@ def _delete_named(
     def delete_one(target: Target) -> None:
         path = scope.path(target)
         try:
-            response = scope.connection.run_blocking(lambda client: client.raw("DELETE", path, body=options))
+            response = scope.connection.run_without_loop(lambda client: client.raw("DELETE", path, body=options))
         except NotFoundError:
             if may_be_absent:
                 return

@@ -159,7 +159,7 @@ def _print_raw(scope: Scope, address: str) -> None:
         async for lines in read_address(client, address):
             echo_exactly(b"".join(lines))
 
-    scope.connection.run_blocking(copy)
+    scope.connection.run_without_loop(copy)
 
 
 def _print_tables(request: Request, targets: Sequence[Target]) -> bool:
@@ -237,7 +237,7 @@ def _watch(request: Request, targets: Sequence[Target], *, only_changes: bool) -
         async for change in watch(client, path, params, headers):
             show(change)
 
-    scope.connection.run_blocking(follow)
+    scope.connection.run_without_loop(follow)
 
 
 def _row_printer(request: Request, kind: Kind, initial: Obj) -> Callable[[Obj], None]:

@@ -1,7 +1,7 @@
 """Blocking requests to the local cluster. They ignore the shell's proxy variables, as the cluster's processes do.
 
-The HTTP client is `BlockingConnection`, as for a kubeconfig's `BlockingReader`. Only the handling of failures differs:
-a server that is down is normal while a cluster starts, so `ApiConnection` tries the next one and raises no error.
+It speaks HTTP with the same code as a kubeconfig's `LightTransport`. Only the handling of failures differs: a server
+that is down is normal while a cluster starts, so `ApiConnection` tries the next one and raises no error.
 """
 
 import ssl
@@ -15,7 +15,9 @@ import orjson
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import PLUGINREPORTS
 from windlass.cli.local.datadir import DataDir
-from windlass.client.blocking_connection import FAILURES, BlockingConnection
+from windlass.client.access.http1 import exchange
+from windlass.client.access.waiting import Waiter, complete
+from windlass.client.access.wire import Wire
 from windlass.tls import client_context
 
 RESPONSE_SECONDS = 5.0
@@ -49,7 +51,7 @@ class ApiConnection:
         """`others` are tried in turn when a server does not respond. Without a `context`, it speaks plain HTTP."""
         self._servers = deque(dict.fromkeys((server, *others)))
         self._context = context
-        self._connection = BlockingConnection(self.server)
+        self._wire: Wire | None = None
 
     @property
     def server(self) -> str:
@@ -73,15 +75,19 @@ class ApiConnection:
         reason = ""
         for _ in range(len(self._servers)):
             try:
-                if not self._connection.is_open:
-                    self._connection.open(self._context, timeout)
-                response = self._connection.send(method, path, (headers or {}).items(), timeout, body)
-                return response.status, response.read()
-            except (*FAILURES, ValueError) as error:
+                if self._wire is None:
+                    self._wire = complete(Wire.open(self.server, self._context, None, timeout, Waiter()))
+                self._wire.timeout_seconds = timeout
+                response = complete(exchange(self._wire, method, path, (headers or {}).items(), body))
+                content = complete(response.read())
+            except (OSError, ValueError) as error:
                 reason = reason or _describe(error)
-                self._connection.close()
+                self.close()
                 self._servers.rotate(-1)
-                self._connection = BlockingConnection(self.server)
+            else:
+                if not response.leaves_wire_usable:
+                    self.close()
+                return response.status, content
         return 0, reason.encode()
 
     def get(self, path: str) -> Obj:
@@ -91,4 +97,6 @@ class ApiConnection:
 
     def close(self) -> None:
         """Close the connection."""
-        self._connection.close()
+        if self._wire is not None:
+            self._wire.close()
+            self._wire = None

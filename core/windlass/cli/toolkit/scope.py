@@ -1,6 +1,7 @@
 """The cluster and the namespace that a command works on."""
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar, cast
 
@@ -70,7 +71,7 @@ class Scope:
 
     def write(self, method: str, path: str, body: object, **options: Mapping[str, str]) -> Obj:
         """Send a request with the `params` and `headers` in `options`, and return the response. Raises ApiError."""
-        response = self.connection.run_blocking(lambda client: client.raw(method, path, body=body, **options))
+        response = self.connection.run_without_loop(lambda client: client.raw(method, path, body=body, **options))
         return dict(orjson.loads(response.body))
 
     def within(self, namespace: str) -> "Scope":
@@ -87,10 +88,21 @@ class Scope:
 
     def run(self, work: "Callable[[Client], Awaitable[T]]") -> T:
         """Run a coroutine function with a client. If tasks of a TaskGroup fail, the first error is raised."""
-        try:
+        with _first_error():
             return self.connection.run(work)
-        except ExceptionGroup as group:
-            error: Exception = group
-            while isinstance(error, ExceptionGroup):
-                error = error.exceptions[0]
-            raise error from None
+
+    def run_light(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+        """Like `run`, with the client of `Connection.run_light`, which starts faster."""
+        with _first_error():
+            return self.connection.run_light(work)
+
+
+@contextmanager
+def _first_error() -> Iterator[None]:
+    try:
+        yield
+    except ExceptionGroup as group:
+        error: Exception = group
+        while isinstance(error, ExceptionGroup):
+            error = error.exceptions[0]
+        raise error from None

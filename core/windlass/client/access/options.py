@@ -1,4 +1,4 @@
-"""The settings of a connection that the asyncio transport and the blocking reader share."""
+"""The settings of a connection that `HttpTransport` and `LightTransport` share."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field

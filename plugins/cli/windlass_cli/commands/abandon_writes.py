@@ -47,10 +47,10 @@ def abandon_writes(*, scope: Scope, claim: str, node: str, yes: bool, force: boo
         effect = f", and stop the claim's pods on {node}" if is_live else ""
         confirm(f"Give up these files{effect}?")
     if is_live:
-        remaining = scope.run(partial(_set_aside, found, node))
+        remaining = scope.run_light(partial(_set_aside, found, node))
         click.echo(escaped(remaining) or f"claim {claim} has no unsent files on node {node} any more")
     else:
-        scope.run(partial(_patch, found, node, None))
+        scope.run_light(partial(_patch, found, node, None))
         click.echo(f"claim {claim} no longer reports the unsent files of node {node}")
 
 

@@ -46,7 +46,7 @@ def diff(
     )
     sender = Sender(submission, namespace, scope.namespace, dry_run=True)
     apply = partial(sender.apply, force=force_conflicts, field_manager=field_manager, include_object=True)
-    results = scope.connection.run_blocking(apply)
+    results = scope.connection.run_without_loop(apply)
     # Reading an unchanged object again would only show what controllers have done since the dry run.
     changes = [
         result for result in results if result.action != "unchanged" and (result.object or result.action == "pruned")

@@ -80,7 +80,7 @@ def drain(  # noqa: PLR0913 - one per option
         for pod in evictable:
             click.echo(f"evicting pod {_name(pod)}{' (dry run)' if dry_run else ''}")
         if not dry_run:
-            scope.run(Evictions(node, evictable, None if grace_period < 0 else grace_period, timeout).run)
+            scope.run_light(Evictions(node, evictable, None if grace_period < 0 else grace_period, timeout).run)
         _check_unsent_writes(scope, node, dry_run=dry_run)
         click.echo(f"node/{node} drained{' (dry run)' if dry_run else ''}")
 
@@ -134,7 +134,7 @@ def _warn_of_local_volumes(scope: Scope, node: str, pods: Sequence[Obj]) -> None
 def _check_unsent_writes(scope: Scope, node: str, *, dry_run: bool) -> None:
     """Raise WindlassError if only this node has files of a claim. A dry run warns, since evictions may upload them."""
     try:
-        lines = scope.run(partial(unsent_on, node))
+        lines = scope.run_light(partial(unsent_on, node))
     except ForbiddenError as error:  # a drain needs no right to read claims
         click.echo(f"warning: cannot check whether {node} has files that it has not uploaded: {error}", err=True)
         return

@@ -47,7 +47,7 @@ def unfence(scope: Scope, node: str) -> None:
 def _warn_of_unsent_writes(scope: Scope, name: str) -> None:
     """Name the files that the pods' replacements will lack. The claims keep reporting them."""
     try:
-        lines = scope.run(partial(unsent_on, name))
+        lines = scope.run_light(partial(unsent_on, name))
     except ApiError as error:
         click.echo(f"warning: cannot check whether {name} has files that it has not uploaded: {error}", err=True)
         return

@@ -92,7 +92,7 @@ def logs(  # noqa: PLR0913 - one per option
         from windlass_cli.logs.daemons import Daemon, DaemonLog  # noqa: PLC0415 - imports asyncio
 
         printer = Printer(prefixes=bool(prefix), timestamps=False)
-        scope.run(DaemonLog(Daemon(target.name, process or "hostagent"), printer, tail=tail, follow=follow).print)
+        scope.run_light(DaemonLog(Daemon(target.name, process or "hostagent"), printer, tail=tail, follow=follow).print)
         return
     if process:
         raise click.UsageError("--process needs node/NAME")
@@ -138,7 +138,7 @@ def _print(scope: Scope, found: Selection, printer: Printer, *, is_single: bool)
     elif is_single and len(pods) == 1:
         # The live log's error says why a container has none.
         sources = _sources_with_logs(query, pods) if is_deleted else query.written(pods[0]) or query.sources(pods[0])
-        scope.connection.run_blocking(lambda client: print_one(client, sources[0], query.params, printer))
+        scope.connection.run_without_loop(lambda client: print_one(client, sources[0], query.params, printer))
     else:
         return print_merged(scope, _sources_with_logs(query, pods), query.params, printer)
     return True
@@ -173,4 +173,4 @@ def _follow(scope: Scope, target: Target | None, found: Selection, printer: Prin
         await follower.run(pods, lambda: until_finished(client, target, query))
         return follower.is_complete
 
-    return scope.run(follow) and is_complete
+    return scope.run_light(follow) and is_complete

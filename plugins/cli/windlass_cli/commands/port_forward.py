@@ -103,7 +103,7 @@ def port_forward(scope: Scope, name: str, ports: Sequence[Port], address: str) -
     """
     destination = Destination(scope, parse_target(scope.kinds, name))
     pod_ports = ",".join(str(destination.ports(remote)[1]) for _, remote in ports)
-    scope.run(lambda client: check_channels(client, destination.path, {"ports": pod_ports}))
+    scope.connection.run_without_loop(lambda client: check_channels(client, destination.path, {"ports": pod_ports}))
     with ExitStack() as stack:
         listeners: dict[socket.socket, str] = {}
         for local, remote in ports:
@@ -111,7 +111,7 @@ def port_forward(scope: Scope, name: str, ports: Sequence[Port], address: str) -
             for listener in _listen(address, own if local is None else local):
                 listeners[stack.enter_context(listener)] = remote
                 click.echo(f"Forwarding from {_endpoint(*listener.getsockname()[:2])} -> {of_pod}")
-        scope.run(lambda client: _serve(client, listeners, destination))
+        scope.run_light(lambda client: _serve(client, listeners, destination))
 
 
 def _listen(addresses: str, port: int) -> list[socket.socket]:

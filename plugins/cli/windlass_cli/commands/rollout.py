@@ -16,6 +16,7 @@ from windlass.cli.toolkit.kinds import Kind
 from windlass.cli.toolkit.selection import select_named
 from windlass.cli.toolkit.sending import result_of
 from windlass.cli.toolkit.tables import Columns
+from windlass.client.access.waiting import BlockingClock
 from windlass.client.rollout import wait_until_ready
 from windlass.client.rollout.progress import progress_of
 from windlass.clock import SystemClock, rfc3339_micro
@@ -68,8 +69,8 @@ def status(scope: Scope, target: Target, workload: Obj, *, timeout: float, watch
     if watch:
         _reject_paused(target, workload)
         result = result_of(scope, target, workload["metadata"]["uid"], "configured")
-        wait = functools.partial(wait_until_ready, timeout_seconds=timeout, report=click.echo)
-        scope.connection.run_blocking(lambda client: wait(client, [result]))
+        wait = functools.partial(wait_until_ready, timeout_seconds=timeout, report=click.echo, clock=BlockingClock())
+        scope.connection.run_without_loop(lambda client: wait(client, [result]))
     else:
         progress = progress_of(workload)
         if progress.failed:

@@ -3,9 +3,9 @@
 import asyncio
 
 from windlass import ApiError, NotFoundError, Obj
+from windlass.apimachinery.meta import is_condition_true
 from windlass.client import Client
 from windlass.commands import Target
-from windlass.objects import is_condition_true
 from windlass_cli.logs.sources import Query
 from windlass_cli.toolkit.pods import container_statuses
 

@@ -75,9 +75,9 @@ def _download_all(scope: Scope, file: IO[bytes], extents: Extents, params: Mappi
         return True
 
     if len(extents) == 1:
-        results = [scope.connection.run_blocking(lambda client: download(client, *extents))]
+        results = [scope.connection.run_without_loop(lambda client: download(client, *extents))]
     else:
-        results = scope.run(lambda client: _concurrently(partial(download, client), extents))
+        results = scope.run_light(lambda client: _concurrently(partial(download, client), extents))
     return all(results) and not 0 < len(expired) == len(results)
 
 

@@ -7,7 +7,6 @@ from functools import cached_property
 from windlass import Obj
 from windlass.client import Client
 from windlass.commands import Scope
-from windlass_cli.logs.following import Follower
 from windlass_cli.logs.history import read_records, with_records
 from windlass_cli.logs.merging import print_merged
 from windlass_cli.logs.printer import Printer
@@ -53,6 +52,8 @@ class LogReader:
 
         It continues after the lines that `print` has printed.
         """
+        from windlass_cli.logs.following import Follower  # noqa: PLC0415 - imports asyncio
+
         await Follower(client, self._query(), self._printer).run(pods, finished)
 
     def _query(self) -> Query:

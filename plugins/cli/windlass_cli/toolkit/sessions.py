@@ -1,6 +1,9 @@
-"""Connects this process's streams to a command in a container."""
+"""Connects this process's streams to a command in a container.
 
-import asyncio
+The calling thread receives the output, and threads send the input and the terminal's size. So neither direction can
+hold up the other, and no event loop is needed.
+"""
+
 import io
 import os
 import select
@@ -9,16 +12,19 @@ import sys
 import termios
 import threading
 import tty
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from queue import SimpleQueue
 from typing import IO
 
 import orjson
 
 from windlass import Obj, ObjView, WindlassError
+from windlass.apimachinery.channels import CLOSE
 from windlass.apis.resources import PODS
 from windlass.cli.toolkit.kinds import path_of
 from windlass.client import Client, HttpResponse, error_of, receive_output
+from windlass.client.access.waiting import complete
 from windlass.client.channels import Channels, open_channels
 from windlass.commands import Scope, unfiltered_output
 from windlass.plugin.interfaces.exec_extras import AS_USER_COMMAND
@@ -26,6 +32,8 @@ from windlass.plugin.interfaces.exec_extras import AS_USER_COMMAND
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
 """The channels of a session. The first three are also the local file descriptors."""
 CHUNK_BYTES = 32 * 1024
+Send = Callable[[int, bytes], bool]
+"""`Channels.send` for another thread. It blocks."""
 
 
 def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
@@ -59,11 +67,37 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
                 rejection = await _receive_output(channels, output, until_accepted=True)
                 if rejection:
                     return rejection
-            with _raw_terminal() if terminal else nullcontext():
-                return await _session(channels, stdin, output, terminal=terminal)
+            send = _send_in_loop(channels) if has_loop else lambda channel, data: complete(channels.send(channel, data))
+            with ExitStack() as stack:
+                if terminal:
+                    stack.enter_context(_raw_terminal())
+                    stack.enter_context(_sending_new_sizes(send))
+                    await channels.send(RESIZE, _terminal_size())
+                if stdin is not None:
+                    threading.Thread(target=_send_input, args=(send, stdin), daemon=True).start()
+                return await _receive_output(channels, output)
 
+    has_loop = bool(scope.connection.kubeconfig.options.proxy_url)
     with unfiltered_output():  # the container's program draws on the terminal
-        return _exit_code(scope.run(run))
+        return _exit_code(scope.connection.run_without_loop(run))
+
+
+def _send_in_loop(channels: Channels) -> Send:
+    """Return the `Send` for a connection through a proxy, which belongs to an event loop."""
+    import asyncio  # noqa: PLC0415 - few users have a proxy
+    from concurrent.futures import CancelledError  # noqa: PLC0415
+
+    loop = asyncio.get_running_loop()
+
+    def send(channel: int, data: bytes) -> bool:
+        sending = channels.send(channel, data)
+        try:
+            return asyncio.run_coroutine_threadsafe(sending, loop).result()
+        except (RuntimeError, CancelledError):  # the command has exited, and the loop is closed
+            sending.close()
+            return False
+
+    return send
 
 
 def _exit_code(status: Obj) -> int:
@@ -76,17 +110,6 @@ def _exit_code(status: Obj) -> int:
     if "code" in status:
         raise error_of(HttpResponse(status["code"], {}, orjson.dumps(status | {"kind": "Status"})))
     raise WindlassError(status.get("message") or "the connection was closed before the command had exited")
-
-
-async def _session(channels: Channels, stdin: int | None, stdout: IO[bytes], *, terminal: bool) -> Obj:
-    """Copy the streams until the command exits, and return its Status."""
-    async with asyncio.TaskGroup() as group:
-        senders = [group.create_task(_send_sizes(channels))] if terminal else []
-        senders += [] if stdin is None else [group.create_task(_send_input(channels, stdin))]
-        status = await _receive_output(channels, stdout)
-        for sender in senders:
-            sender.cancel()
-    return status
 
 
 async def _receive_output(channels: Channels, stdout: IO[bytes], *, until_accepted: bool = False) -> Obj:
@@ -111,42 +134,45 @@ def _write_all(stream: IO[bytes] | io.FileIO, data: bytes) -> None:
             select.select([], [stream], [])
 
 
-async def _send_input(channels: Channels, stdin: int) -> None:
-    loop = asyncio.get_running_loop()
-    chunks: asyncio.Queue[bytes] = asyncio.Queue()
-    sent = threading.Semaphore(0)
-
-    def read() -> None:
-        with suppress(RuntimeError):  # the command has exited, and the loop is closed
-            while True:
-                loop.call_soon_threadsafe(chunks.put_nowait, _read_input(stdin))
-                sent.acquire()
-
-    # The event loop cannot wait for a regular file, or for a terminal on macOS. A daemon thread does not delay the
-    # exit.
-    threading.Thread(target=read, daemon=True).start()
-    while data := await chunks.get():
-        if not await channels.send(STDIN, data):
-            break
-        sent.release()
-    await channels.end(STDIN)
+def _send_input(send: Send, stdin: int) -> None:
+    while data := _read_input(stdin):
+        if not send(STDIN, data):
+            return
+    send(CLOSE, bytes([STDIN]))
 
 
 def _read_input(stdin: int) -> bytes:
-    try:
-        return os.read(stdin, CHUNK_BYTES)
-    except OSError:  # it is closed, or a terminal that has hung up
-        return b""
-
-
-async def _send_sizes(channels: Channels) -> None:
-    resized = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(signal.SIGWINCH, resized.set)
     while True:
-        size = os.get_terminal_size(STDIN)
-        await channels.send(RESIZE, orjson.dumps({"Width": size.columns, "Height": size.lines}))
-        await resized.wait()
-        resized.clear()
+        try:
+            return os.read(stdin, CHUNK_BYTES)
+        except BlockingIOError:  # another program has made it non-blocking
+            select.select([stdin], [], [])
+        except OSError:  # it is closed, or a terminal that has hung up
+            return b""
+
+
+def _terminal_size() -> bytes:
+    size = os.get_terminal_size(STDIN)
+    return orjson.dumps({"Width": size.columns, "Height": size.lines})
+
+
+@contextmanager
+def _sending_new_sizes(send: Send) -> Iterator[None]:
+    """Send the terminal's size when it changes. The signal's handler must not: it may interrupt a use of the socket."""
+    is_resized: SimpleQueue[bool] = SimpleQueue()
+
+    def send_sizes() -> None:
+        with suppress(OSError):  # the terminal has hung up
+            while is_resized.get():
+                send(RESIZE, _terminal_size())
+
+    handler = signal.signal(signal.SIGWINCH, lambda *_: is_resized.put(True))
+    threading.Thread(target=send_sizes, daemon=True).start()
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGWINCH, handler)
+        is_resized.put(False)
 
 
 @contextmanager

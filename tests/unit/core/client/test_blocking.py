@@ -1,4 +1,4 @@
-"""Commands run their coroutines without an event loop, on a transport that blocks."""
+"""How commands run their coroutines, and how their transport reads HTTP."""
 
 import asyncio
 import signal
@@ -63,7 +63,7 @@ def test_a_rejection_is_read_although_the_body_could_not_be_sent(responding):
         connection.run_blocking(lambda client: client.raw("POST", "/", body=bytes(2**25)))
 
 
-@pytest.mark.parametrize("inner", ["run", "run_blocking"])
+@pytest.mark.parametrize("inner", ["run", "run_light", "run_blocking"])
 def test_blocking_work_may_sleep_and_start_other_work(responding, inner):
     connection = responding(b"")
 
@@ -72,6 +72,44 @@ def test_blocking_work_may_sleep_and_start_other_work(responding, inner):
         return getattr(connection, inner)(lambda _client: asyncio.sleep(0, "done"))
 
     assert connection.run_blocking(work) == "done"
+
+
+def test_work_that_needs_an_event_loop_is_not_taken_for_finished(responding):
+    with pytest.raises(RuntimeError, match="may await only its client"):
+        responding(b"").run_without_loop(lambda _client: asyncio.sleep(0))
+
+
+def get(client):
+    return client.raw("GET", "/")
+
+
+@pytest.mark.parametrize("way", ["run_light", "run_without_loop"])
+@pytest.mark.parametrize(
+    "response",
+    [
+        b"HTTP/1.1 200 OK\r\ncontent-length:4\r\n\r\nbody",
+        b"HTTP/1.0 200 OK\r\n\r\nbody",
+        b"HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\nHTTP/1.1 200\r\nContent-Length: 4\r\n\r\nbody",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\n\r\n1;a=b\r\nb\r\n03\r\nody\r\n0\r\nTrailer: a\r\n\r\n",
+    ],
+)
+def test_each_framing_of_a_body_is_read(responding, way, response):
+    assert getattr(responding(response), way)(get).body == b"body"
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        b"SSH-2.0-OpenSSH\r\n\r\n",
+        b"HTTP/1.1 200 OK\r\nContent-",
+        b"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nbody\r\n0\r\n\r\n",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nz\r\n",
+    ],
+)
+def test_an_invalid_response_is_an_error(responding, response):
+    with pytest.raises(RequestTimeoutError, match="invalid response"):
+        responding(response).run_without_loop(get)
 
 
 def test_the_first_ctrl_c_interrupts_blocking_work(responding):

@@ -30,7 +30,7 @@ async def stream(transport):
 
 async def websocket(transport):
     async with transport.websocket(HttpRequest("GET", "/socket"), ()) as opened:
-        return await opened.receive_json()
+        return json.loads((await opened.receive()).data)
 
 
 async def after_failover(transport):
@@ -50,7 +50,19 @@ def blocking_stream(connection):
     return connection.run_blocking(lambda client: stream(client.transport))
 
 
-BLOCKING = (blocking_get, blocking_request, blocking_stream)
+def websocket_without_loop(connection):
+    return connection.run_without_loop(lambda client: websocket(client.transport))
+
+
+def light_request(connection):
+    return connection.run_light(lambda client: request(client.transport))
+
+
+def light_websocket(connection):
+    return connection.run_light(lambda client: websocket(client.transport))
+
+
+BLOCKING = (blocking_get, blocking_request, blocking_stream, websocket_without_loop, light_request, light_websocket)
 
 
 async def seen_through(path, way):

@@ -61,7 +61,7 @@ async def servers(tmp_path):
         yield Servers(tmp_path, stack)
 
 
-@pytest.fixture(params=["run", "run_blocking"])
+@pytest.fixture(params=["run", "run_light", "run_without_loop"])
 def write(request):
     return lambda connection: post(getattr(connection, request.param))
 

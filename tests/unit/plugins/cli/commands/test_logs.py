@@ -179,7 +179,7 @@ class Paths:
     def run(self, work):
         return asyncio.run(work(self))
 
-    run_blocking = run
+    run_light = run_without_loop = run
 
     @asynccontextmanager
     async def stream(self, request):

@@ -1,0 +1,162 @@
+"""A TCP or TLS connection on which one task or thread receives while others send.
+
+OpenSSL does not allow two threads in one connection, so each call holds a lock. The socket is non-blocking, and nothing
+waits while it holds that lock. So a sender whose peer does not read never stops the receiver.
+"""
+
+import socket
+import ssl
+import threading
+import weakref
+from collections import deque
+from contextlib import suppress
+from urllib.parse import urlsplit
+
+from windlass.client.access.waiting import Waiter
+
+# TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes.
+KEEPALIVE_IDLE_SECONDS = 15
+KEEPALIVE_INTERVAL_SECONDS = 5
+KEEPALIVE_PROBES = 3
+
+CHUNK_BYTES = 64 * 1024
+MAX_LINE_BYTES = 1024 * 1024
+
+
+class ProtocolError(OSError):
+    """The peer has sent something invalid, or has closed the connection too early."""
+
+
+class Wire:
+    """An open connection. Its methods raise OSError."""
+
+    def __init__(self, opened: socket.socket, address: str, waiter: Waiter) -> None:
+        opened.setblocking(False)
+        self.address = address
+        """The server's host and port, as in its URL."""
+        self.timeout_seconds: float | None = None
+        """The limit on each wait."""
+        self._socket = opened
+        self._descriptor = opened.fileno()
+        self._waiter = waiter
+        self._lock = threading.Lock()
+        self._unsent: deque[memoryview] = deque()
+        self._unread = bytearray()
+        weakref.finalize(self, opened.close)  # `Connection.get` has no matching close
+
+    @classmethod
+    async def open(
+        cls, server: str, tls: ssl.SSLContext | None, name: str | None, timeout_seconds: float, waiter: Waiter
+    ) -> "Wire":
+        """Connect to a URL, and verify the certificate for `name` or the URL's host. Raises OSError or ValueError."""
+
+        def connect() -> Wire:
+            url = urlsplit(server)
+            with socket.create_connection((url.hostname, url.port or (443 if tls else 80)), timeout_seconds) as opened:
+                opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                keep_alive(opened)
+                taken = tls.wrap_socket(opened, server_hostname=name or url.hostname) if tls else opened.dup()
+            return cls(taken, url.netloc.rpartition("@")[2], waiter)
+
+        return await waiter.call(connect)
+
+    def is_quiet(self) -> bool:
+        """Return whether the connection is open, and has nothing to read or send."""
+        try:
+            with self._lock:
+                self._socket.recv(1)
+        except (BlockingIOError, ssl.SSLWantReadError):
+            return not self._unread and not self._unsent
+        except OSError:
+            return False
+        return False
+
+    async def read_some(self, limit: int = CHUNK_BYTES) -> bytes:
+        """Return at least one byte, or b"" at the end."""
+        if not self._unread:
+            await self._receive()
+        return self.take(limit)
+
+    async def peek(self, size: int) -> bytes:
+        """Return the next bytes, and leave them unread. So a cancelled caller loses nothing."""
+        while len(self._unread) < size:
+            if not await self._receive():
+                raise ProtocolError("the server closed the connection")
+        return bytes(self._unread[:size])
+
+    async def read_line(self) -> bytes:
+        """Return the next line, without its end."""
+        while (end := self._unread.find(b"\n")) < 0:
+            if len(self._unread) > MAX_LINE_BYTES:
+                raise ProtocolError("a line of the response is too long")
+            await self.peek(len(self._unread) + 1)
+        return self.take(end + 1).rstrip(b"\r\n")
+
+    def take(self, limit: int) -> bytes:
+        """Remove and return bytes that have already arrived."""
+        data = bytes(self._unread[:limit])
+        del self._unread[:limit]
+        return data
+
+    async def _receive(self) -> bool:
+        """Wait for more bytes. Return False at the end."""
+        await self._waiter.let_others_run()
+        while True:
+            try:
+                with self._lock:
+                    data = self._socket.recv(CHUNK_BYTES)
+            except (BlockingIOError, ssl.SSLWantReadError):
+                await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=False)
+            except ssl.SSLWantWriteError:
+                await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=True)
+            else:
+                self._unread += data
+                return bool(data)
+
+    async def send(self, data: bytes) -> None:
+        """Send data, and wait until the kernel has all of it. After a cancellation, the next call sends the rest."""
+        self._unsent.append(memoryview(data))
+        while not self._flush():
+            await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=True)
+        await self._waiter.let_others_run()
+
+    def send_soon(self, data: bytes) -> None:
+        """Like `send`, but never waits or fails. What does not fit is sent by the next call."""
+        self._unsent.append(memoryview(data))
+        with suppress(OSError):
+            self._flush()
+
+    def _flush(self) -> bool:
+        """Send as much as possible, and return whether that was all."""
+        with self._lock:
+            while self._unsent:
+                try:
+                    count = self._socket.send(self._unsent[0])
+                except (BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError):
+                    return False
+                self._unsent[0] = self._unsent[0][count:]
+                if not self._unsent[0]:
+                    self._unsent.popleft()
+        return True
+
+    def close(self) -> None:
+        """Close the connection. Whatever waits for it fails."""
+        with self._lock:
+            if self._socket.fileno() >= 0:
+                self._waiter.release(self._descriptor)
+                with suppress(OSError):
+                    self._socket.shutdown(socket.SHUT_RDWR)
+                self._socket.close()
+
+
+def keep_alive(opened: socket.socket) -> None:
+    """Turn on TCP keep-alive. A watch sends nothing, so it would not notice a dead server for minutes."""
+    opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name, value in (
+        ("TCP_KEEPIDLE", KEEPALIVE_IDLE_SECONDS),
+        ("TCP_KEEPALIVE", KEEPALIVE_IDLE_SECONDS),  # the same option on macOS
+        ("TCP_KEEPINTVL", KEEPALIVE_INTERVAL_SECONDS),
+        ("TCP_KEEPCNT", KEEPALIVE_PROBES),
+    ):
+        if hasattr(socket, name):
+            opened.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)

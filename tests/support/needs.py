@@ -100,6 +100,10 @@ def _lacks_nginx_lua() -> str:
     return "" if found else "needs Debian package libnginx-mod-http-lua"
 
 
+def _lacks_bind() -> str:
+    return "" if shutil.which("named") or shutil.which("/usr/sbin/named") else "needs Debian package bind9"
+
+
 def _lacks_pebble() -> str:
     return "" if shutil.which("pebble") else "needs Debian package pebble"
 
@@ -150,6 +154,7 @@ NEEDS: dict[str, Callable[[], str]] = {
     "nginx": _lacks_nginx,
     "nginx_lua": _lacks_nginx_lua,
     "pebble": _lacks_pebble,
+    "bind": _lacks_bind,
     "cni": _lacks_cni,
     "wireguard": _lacks_wireguard,
     "chromium": _lacks_chromium,

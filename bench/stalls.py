@@ -29,7 +29,7 @@ from falcon.testing import ASGIConductor
 
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
-from windlass.apiserver.worker import tune_collector
+from windlass.apiserver.running import tune_collector
 from windlass.auth.pki import CertificateAuthority
 from windlass.client.asgi import asgi_scope
 from windlass.clock import SystemClock

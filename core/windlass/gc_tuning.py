@@ -48,6 +48,10 @@ def calm_collector(young_interval_seconds: float = YOUNG_INTERVAL_SECONDS) -> No
     """Keep collection pauses short for the life of the running event loop. Call it once everything is imported."""
     import asyncio  # noqa: PLC0415 - every command imports this module, and most need no event loop
 
+    from windlass.parts import has_main_thread  # noqa: PLC0415
+
+    if not has_main_thread():  # the collector belongs to the process
+        return
     gc.collect()
     gc.freeze()
     _trim_heap()

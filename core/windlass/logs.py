@@ -9,6 +9,8 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from typing import Any
 
+from windlass.parts import Part, current_part
+
 # structlog imports rich if it is installed, which costs five megabytes. Windlass does not use that renderer.
 _HIDE_RICH = "rich" not in sys.modules
 if _HIDE_RICH:
@@ -93,13 +95,17 @@ def configure_logging(level: str = "info", fmt: str = "json") -> None:
         renderers += [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]
     else:
         renderers.append(structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty()))
-    handler = logging.StreamHandler(sys.stderr)
+    part = current_part()
+    handler = logging.StreamHandler(sys.stderr if part is None else part.log)
     handler.setFormatter(
         structlog.stdlib.ProcessorFormatter(foreign_pre_chain=_shared_processors(), processors=renderers)
     )
-    root = logging.getLogger()
-    root.handlers[:] = [handler]
-    root.setLevel(number)
+    if part is None:
+        root = logging.getLogger()
+        root.handlers[:] = [handler]
+        root.setLevel(number)
+    else:
+        _add_for_part(handler, number, part)
     structlog.configure(
         processors=[
             structlog.stdlib.filter_by_level,
@@ -110,6 +116,17 @@ def configure_logging(level: str = "info", fmt: str = "json") -> None:
         wrapper_class=structlog.stdlib.BoundLogger,
         cache_logger_on_first_use=False,
     )
+
+
+def _add_for_part(handler: logging.Handler, level: int, part: Part) -> None:
+    """Give one server of a shared process its own log and level."""
+    handler.set_name(part.name)
+    handler.setLevel(level)
+    handler.addFilter(lambda _: current_part() is part)
+    root = logging.getLogger()
+    others = [other for other in root.handlers if other.name not in (None, part.name)]
+    root.handlers[:] = [*others, handler]
+    root.setLevel(min(other.level for other in root.handlers))
 
 
 @contextmanager

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from prometheus_client import REGISTRY, CollectorRegistry, Gauge
+from prometheus_client import CollectorRegistry, Gauge
 
 from windlass import Clock, ConfigError, Obj, RuntimeDriverError
 from windlass.aio import first, wait_event
@@ -30,6 +30,7 @@ from windlass.plugin.interfaces.runtime import CpuWeighting, HostChecking, Runti
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeProvisioner
 from windlass.plugin.node_workers import NodeWorker
 from windlass.serving.listener import bind
+from windlass.serving.process_metrics import ProcessMetrics
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.dns_server.driver import STATE_DIR, BuiltinDns, stop_standby
@@ -168,7 +169,7 @@ class HostAgent:
         self.registered: Obj | None = None
         """The Node as it was when the agent started."""
         self._registry = CollectorRegistry()
-        self._registry.register(REGISTRY)  # the metrics of DNS, the API client and plugins
+        self._registry.register(ProcessMetrics())  # the metrics of DNS, the API client and plugins
         self._recorder = EventRecorder(client, "kubelet", clock, host=settings.node_name)
         capacity = settings.capacity or read_capacity(settings.data_dir, settings.max_pods)
         is_verifying = settings.pod_options.verify_pull_credentials

@@ -21,7 +21,8 @@ def reset_process() -> None:
     """Reset the umask, signals, soft limits and locale, and complete PATH. Call it before any thread is started."""
     os.umask(UMASK)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
-    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # while it is ignored, the exit codes of tools are lost
+    if signal.getsignal(signal.SIGCHLD) == signal.SIG_IGN:  # never under the supervisor, where this may be a thread
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # while it is ignored, the exit codes of tools are lost
     for kind in SOFT_LIMITS:
         hard = resource.getrlimit(kind)[1]
         resource.setrlimit(kind, (hard, hard))

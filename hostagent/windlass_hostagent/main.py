@@ -18,6 +18,7 @@ from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.gc_tuning import release_memory_periodically, use_one_heap
 from windlass.logs import get_logger
+from windlass.parts import has_main_thread
 from windlass.plugin import hookspecs
 from windlass.plugin.hostfs.cgroup_files import CGROUPS
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
@@ -490,7 +491,8 @@ async def run_until_signal(config: AgentConfig) -> None:
     plugins = load_plugins(config)
     agent = build_agent(config, client, plugins)
     plugins.check_required()
-    release_memory_periodically()
+    if has_main_thread():
+        release_memory_periodically()
     stop = stop_signal()
     startup = plugins.start(PROCESS, lambda: client)
     try:

@@ -19,6 +19,7 @@ from typing import Any, TypeVar, TypeVarTuple
 
 from windlass.aio.tasks import yield_to_loop
 from windlass.aio.turns import CURRENT_TENANT
+from windlass.parts import CURRENT_PART, Part
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
@@ -111,7 +112,7 @@ async def offload(function: Callable[[*Args], T], *args: *Args, when: bool = Tru
 
     tenant = CURRENT_TENANT.get()
     async with nullcontext() if tenant is None else tenant.thread:
-        call = loop.run_in_executor(_pool(os.getpid()), work)
+        call = loop.run_in_executor(_pool(os.getpid(), CURRENT_PART.get()), work)
         _calls.add(call)
         call.add_done_callback(_calls.discard)
         return await call
@@ -191,8 +192,8 @@ def on_loop(function: Callable[[*Args], T], *args: *Args) -> T:
 
 
 @cache
-def _pool(_pid: int) -> ThreadPoolExecutor:
-    """Return the threads of this process. Those of a parent do not survive a fork."""
+def _pool(_pid: int, _part: Part | None) -> ThreadPoolExecutor:
+    """Return the threads of one server. Those of a parent do not survive a fork."""
     return ThreadPoolExecutor(THREADS, "offload")
 
 

@@ -37,12 +37,26 @@ def beat() -> None:
     os.utime(_descriptor())
 
 
+def beat_for_server() -> None:
+    """Send a server's heartbeat. A shared process is alive only while all the servers that have started are."""
+    from windlass.parts import PARTS, current_part  # noqa: PLC0415 - the supervisor has no use for it
+
+    part = current_part()
+    if part is not None:
+        part.has_beaten = True
+        part.has_started.set()
+    if all(other.has_beaten for other in PARTS if other.has_started.is_set()):
+        beat()
+        for other in PARTS:
+            other.has_beaten = False
+
+
 async def heartbeat() -> None:
     """Show the supervisor that this process's event loop runs, until cancelled."""
     import asyncio  # noqa: PLC0415 - the supervisor imports this module, and has no event loop
 
     while True:
-        beat()
+        beat_for_server()
         await asyncio.sleep(BEAT_SECONDS)
 
 

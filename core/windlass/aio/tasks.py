@@ -6,6 +6,8 @@ import types
 from collections.abc import Awaitable, Coroutine, Generator
 from typing import Any, TypeVar
 
+from windlass.parts import current_part, has_main_thread
+
 T = TypeVar("T")
 
 
@@ -37,10 +39,15 @@ async def first(*work: Awaitable[Any]) -> set[int]:
 
 
 def stop_signal() -> asyncio.Event:
-    """Return an event that SIGTERM and SIGINT set from now on. Call it in the main thread's event loop."""
+    """Return an event that SIGTERM and SIGINT set from now on. Call it in a server's own event loop."""
     stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    loop = asyncio.get_running_loop()
+    part = current_part()
+    if part is None or has_main_thread():
+        for number in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(number, stop.set)
+    else:
+        part.stop_request.add_done_callback(lambda _: loop.call_soon_threadsafe(stop.set))
     return stop
 
 

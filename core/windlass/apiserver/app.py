@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from functools import partial
 
-from prometheus_client import REGISTRY, CollectorRegistry
+from prometheus_client import CollectorRegistry
 
 from windlass.admission.chain import AdmissionChain
 from windlass.aio.turns import Turns
@@ -34,6 +34,7 @@ from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.generic.continuation import Snapshots
 from windlass.registry.kind_sources import guarded_source
 from windlass.registry.registries import Registries
+from windlass.serving.process_metrics import ProcessMetrics
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.interface import Store
 
@@ -75,7 +76,7 @@ def build_server(  # noqa: PLR0913 - the parts of a server, all by keyword
     guard = partial(GuardedWrapper, deadline_seconds=hooks.config.deadline_seconds)
     for owned in extensions.build_all(hookspecs.register_commit_wrappers, guard):
         backend.wrappers.append(owned.value)
-    for collector in (REGISTRY, StoreMetrics(scheme, cache)):
+    for collector in (ProcessMetrics(), StoreMetrics(scheme, cache)):
         metrics.register(collector)
     extensions.add_middleware(app)
     routes.add_documents(app, ServedKinds(scheme, registries.sources, virtual, server.endpoints.descriptions, address))

@@ -1,23 +1,16 @@
 """Filters gunicorn's arbiter log, so that a failed start prints only the line that explains it."""
 
 import ast
-import sys
 from typing import Any
 
 from gunicorn.glogging import Logger
 
-START_FAILED = 4
-"""The exit code of a worker that has reported why it cannot start. gunicorn does not restart it."""
+from windlass.apiserver.options import START_FAILED, report_failure
+
 WORKER_EXITED = "Worker (pid:%s) exited with code %s."
 IN_USE = "Connection in use: %s"
 RETRIES = "connection to "
 GAVE_UP = "Can't connect to %s"
-
-
-def report_failure(problem: object) -> None:
-    """Print why the server cannot start, as one line on stderr."""
-    sys.stderr.write(f"windlass: {problem}\n")
-    sys.stderr.flush()
 
 
 class ArbiterLogger(Logger):  # type: ignore[misc]  # untyped library

@@ -1,6 +1,7 @@
 """The API server's command-line options. The arbiter imports this module, so it must stay light."""
 
 import ipaddress
+import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -9,7 +10,11 @@ from windlass.errors import ConfigError
 
 GRACE_SECONDS = 2
 """How long requests in flight may take to finish when the server shuts down."""
+KEEP_ALIVE_SECONDS = 75
+BACKLOG = 2048
 MAX_PORT = 65535
+START_FAILED = 4
+"""The exit code of a worker that has reported why it cannot start. gunicorn does not restart it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +34,16 @@ class ServerOptions:
     keeper: Path | None = None
     """The socket of the process that holds the listeners until the next server runs; see `serving.handover`."""
 
+    def check(self) -> None:
+        """Raise ConfigError if a server cannot start with these options."""
+        self.listeners()  # rejects a malformed address before gunicorn interprets it
+        if self.store.partition("://")[0] == "memory" and self.workers > 1:
+            raise ConfigError("the memory store cannot be shared between processes: use --workers 1, or another store")
+        for name in ("apiserver.crt", "apiserver.key", "ca.crt"):
+            path = self.data_dir / "pki" / name
+            if not path.exists():
+                raise ConfigError(f"{path} is missing; `windlass up` creates it")
+
     def listeners(self) -> list[tuple[str, int]]:
         """Return the host and port of each listener. Raises ConfigError if any address is malformed."""
         return [_split(address) for address in self.bind]
@@ -43,6 +58,12 @@ class ServerOptions:
             self.listeners(),
             key=lambda listener: (listener[0].strip("[]") != self.advertise_address, _is_loopback(listener[0])),
         )
+
+
+def report_failure(problem: object) -> None:
+    """Print why the server cannot start, as one line on stderr."""
+    sys.stderr.write(f"windlass: {problem}\n")
+    sys.stderr.flush()
 
 
 def _split(address: str) -> tuple[str, int]:

@@ -4,13 +4,10 @@ This module runs in the arbiter, which only supervises workers. The application 
 fork.
 """
 
-import ipaddress
 import os
-import socket
 import ssl
 import sys
 import time
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,14 +17,20 @@ from gunicorn.workers.workertmp import WorkerTmp
 
 from windlass import libc
 from windlass.aio import liveness
-from windlass.apiserver.arbiter_log import START_FAILED, ArbiterLogger, report_failure
-from windlass.apiserver.options import GRACE_SECONDS, ServerOptions
-from windlass.errors import ConfigError, WindlassError
+from windlass.apiserver.arbiter_log import ArbiterLogger
+from windlass.apiserver.listeners import held_listeners
+from windlass.apiserver.options import (
+    BACKLOG,
+    GRACE_SECONDS,
+    KEEP_ALIVE_SECONDS,
+    START_FAILED,
+    ServerOptions,
+    report_failure,
+)
+from windlass.errors import WindlassError
 from windlass.gc_tuning import importing_for_life
-from windlass.serving import handover
 from windlass.serving.open_files import raise_open_files_limit
 
-KEEP_ALIVE_SECONDS = 75
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 - for private, unlinked files
 
 
@@ -77,26 +80,6 @@ class DeferredWorker(GunicornWorker):  # type: ignore[misc]  # untyped library
             self.booted = worker.booted
 
 
-def _held_listeners(options: ServerOptions) -> list[str]:
-    """Return the previous server's sockets as gunicorn's addresses, if they are the configured ones."""
-    if options.keeper is None:
-        return []
-    sockets = handover.borrow(options.keeper)
-    if not sockets:
-        return []
-    with suppress(OSError, ValueError):  # gunicorn reports a name that does not resolve
-        if handover.addresses_of(sockets) == {(_resolve(host), port) for host, port in options.listeners()}:
-            return [f"fd://{held_socket.detach()}" for held_socket in sockets]
-    for held_socket in sockets:
-        held_socket.close()
-    handover.dismiss(options.keeper)
-    return []
-
-
-def _resolve(host: str) -> str:
-    return str(ipaddress.ip_address(host.strip("[]"))) if ":" in host else socket.gethostbyname(host)
-
-
 class Server(BaseApplication):  # type: ignore[misc]  # untyped library
     """gunicorn's application: configured here, loaded in each worker."""
 
@@ -107,8 +90,10 @@ class Server(BaseApplication):  # type: ignore[misc]  # untyped library
     def load_config(self) -> None:
         """Give gunicorn its settings."""
         pki = self.options.data_dir / "pki"
+        held = [f"fd://{held_socket.detach()}" for held_socket in held_listeners(self.options)]
         settings = {
-            "bind": _held_listeners(self.options) or list(dict.fromkeys(self.options.bind)),
+            "backlog": BACKLOG,
+            "bind": held or list(dict.fromkeys(self.options.bind)),
             "workers": self.options.workers,
             "worker_class": "windlass.apiserver.server.DeferredWorker",
             "keepalive": KEEP_ALIVE_SECONDS,
@@ -132,20 +117,14 @@ class Server(BaseApplication):  # type: ignore[misc]  # untyped library
 
     def load(self) -> Any:
         """Build the application, in a worker."""
-        from windlass.apiserver.worker import build_server  # noqa: PLC0415 - see above
+        from windlass.apiserver.running import build_server  # noqa: PLC0415 - see above
 
         return build_server(self.options)
 
 
 def serve(options: ServerOptions) -> None:
     """Serve until a signal arrives. Raises ConfigError for invalid options."""
-    options.primary_listener()  # rejects a malformed address before gunicorn interprets it
-    scheme = options.store.partition("://")[0]
-    if scheme == "memory" and options.workers > 1:
-        raise ConfigError("the memory store cannot be shared between processes: use --workers 1, or another store")
-    for name in ("apiserver.crt", "apiserver.key", "ca.crt"):
-        if not (options.data_dir / "pki" / name).exists():
-            raise ConfigError(f"{options.data_dir / 'pki' / name} is missing; `windlass up` creates it")
+    options.check()
     raise_open_files_limit()
     liveness.beat()  # before the fork, so that the workers' heartbeats count for this process
     arbiter = os.getpid()

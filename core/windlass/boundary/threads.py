@@ -5,9 +5,11 @@ A thread cannot be cancelled. In a shared pool, a few calls of one plugin that n
 
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
 from typing import ParamSpec, TypeVar
 
 from windlass.boundary.calls import CURRENT_CALL
+from windlass.parts import CURRENT_PART
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -19,7 +21,8 @@ class SeparatingExecutor(ThreadPoolExecutor):
     """The default executor of a process's event loop. Its own threads serve Windlass and the built-in plugins."""
 
     def __init__(self, max_workers: int | None = None) -> None:
-        super().__init__(max_workers, thread_name_prefix="asyncio")
+        self._enter_part = partial(CURRENT_PART.set, CURRENT_PART.get())
+        super().__init__(max_workers, "asyncio", self._enter_part)
         self._of_plugins: dict[str, ThreadPoolExecutor] = {}
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
@@ -29,7 +32,7 @@ class SeparatingExecutor(ThreadPoolExecutor):
             return super().submit(fn, *args, **kwargs)
         name = call.boundary.name
         if name not in self._of_plugins:
-            self._of_plugins[name] = ThreadPoolExecutor(THREADS_PER_PLUGIN, thread_name_prefix=f"plugin-{name}")
+            self._of_plugins[name] = ThreadPoolExecutor(THREADS_PER_PLUGIN, f"plugin-{name}", self._enter_part)
         return self._of_plugins[name].submit(fn, *args, **kwargs)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: FBT001, FBT002 - inherited

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from windlass.config.cluster_plugins import NODE_VARIABLE, read_entries
+from windlass.config.cluster_plugins import own_node, read_entries
 from windlass.config.text import paste_hint, read_text
 from windlass.errors import ConfigError
 
@@ -148,7 +148,7 @@ def load_config(path: Path | None, inherited: Mapping[str, Mapping[str, Any]] | 
     for entry in read_entries():
         names = entry["entry_points"]
         permitted = [name for name in names if plugins.allowed is None or name in plugins.allowed]
-        if os.environ.get(NODE_VARIABLE) in entry["skipped_nodes"]:
+        if own_node() in entry["skipped_nodes"]:
             plugins = replace(plugins, blocked=(*plugins.blocked, *names))
         if set(permitted) - set(plugins.blocked):  # the section of a plugin that is not loaded would be unknown
             plugins = _with_defaults(plugins, entry["config"])

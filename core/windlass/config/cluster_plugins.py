@@ -25,6 +25,17 @@ class Entry(TypedDict):
     hooks: list[str]
 
 
+def own_node() -> str:
+    """Return the node of the host agent that calls, or '' in another server, which may share the agent's process."""
+    node = os.environ.get(NODE_VARIABLE, "")
+    if not node:
+        return ""
+    from windlass.parts import current_part  # noqa: PLC0415 - commands have no node
+
+    part = current_part()
+    return node if part is None or part.name == "hostagent" else ""
+
+
 def read_entries(path: Path | None = None) -> list[Entry]:
     """Return the entries of a file, by default this process's. Raises ConfigError."""
     name = path or os.environ.get(FILE_VARIABLE)

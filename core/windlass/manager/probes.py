@@ -12,6 +12,7 @@ from windlass.certificates import Reloader
 from windlass.client.delegation import DelegatedAccess
 from windlass.errors import ApiError
 from windlass.serving.acceptor import Acceptor
+from windlass.serving.process_metrics import ProcessMetrics
 
 Check = Callable[[], Awaitable[str] | str]
 """Returns the reason why a check fails, or '' if it passes."""
@@ -40,7 +41,7 @@ def _metrics_handler(access: DelegatedAccess | None) -> Handler:
                 await access.check(request.headers.get("Authorization", ""), READ_METRICS)
         except ApiError as error:
             return web.Response(text=f"{error.message}\n", status=error.code)
-        return web.Response(body=generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+        return web.Response(body=generate_latest(ProcessMetrics()), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
     return handle
 

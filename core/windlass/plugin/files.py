@@ -13,6 +13,7 @@ from types import ModuleType
 
 from windlass.config.cluster_plugins import extend_path
 from windlass.errors import PluginError
+from windlass.parts import PARTS
 
 SUFFIX = ".py"
 WORLD_WRITABLE = 0o002
@@ -60,6 +61,8 @@ def load_module(reference: str) -> ModuleType:
     if path.stat().st_mode & WORLD_WRITABLE:
         raise PluginError(f"{path} is world-writable; review its contents, then run `chmod o-w` on it")
     name = module_name(reference)
+    if PARTS and getattr(sys.modules.get(name), "__file__", None) == reference:
+        return sys.modules[name]  # another server has loaded it, and a second run would register its metrics twice
     spec = spec_from_file_location(name, path)
     if spec is None or spec.loader is None:
         raise PluginError(f"{path} is not a Python file")

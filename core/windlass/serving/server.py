@@ -28,11 +28,14 @@ class LimitedServer(uvicorn.Server):
         super().__init__(config)
         files = [Path(name) for name in (config.ssl_certfile, config.ssl_keyfile, config.ssl_ca_certs) if name]
         self.tls = Reloader(lambda: files, partial(_load_tls, config)) if config.ssl_certfile else None
+        self.is_serving = asyncio.Event()
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         """Start the application, and then accept connections."""
         await super().startup(sockets=[])
         self.acceptor = Acceptor(sockets or (), self.tls, self._protocol_of)
+        if self.started:
+            self.is_serving.set()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting, close the sockets, and wait for the requests in flight."""

@@ -17,6 +17,8 @@ from pathlib import Path
 from subprocess import PIPE
 from typing import Any, TypeVar
 
+from windlass.parts import in_current_part
+
 T = TypeVar("T")
 
 PROBE_MEMORY_BYTES = 2 << 30
@@ -54,7 +56,7 @@ def call_with_deadline(function: Callable[[], T], seconds: float | None) -> T:
         except BaseException as error:  # noqa: BLE001 - isolation: a plugin may raise anything, even SystemExit
             outcome.append((None, error))
 
-    thread = threading.Thread(target=run, daemon=True, name="plugin-load")
+    thread = threading.Thread(target=in_current_part(run), daemon=True, name="plugin-load")
     thread.start()
     for timeout in [None] if seconds is None else _timeouts(seconds, thread.native_id):
         thread.join(timeout)

@@ -16,6 +16,7 @@ from prometheus_client import Counter
 
 from windlass.boundary.interrupting import Interrupter
 from windlass.logs import get_logger
+from windlass.parts import in_current_part
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -47,7 +48,7 @@ class LoopWatchdog:
         self._thread_id = threading.get_ident()
         self._stopped = threading.Event()
         self._turned = threading.Event()
-        self._thread = threading.Thread(target=self._watch, daemon=True, name="loop-watchdog")
+        self._thread = threading.Thread(target=in_current_part(self._watch), daemon=True, name="loop-watchdog")
 
     def start(self) -> None:
         """Begin."""

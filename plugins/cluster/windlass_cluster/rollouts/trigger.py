@@ -14,7 +14,7 @@ from windlass.apis.resources import NODES
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.rollout_default import Default
 from windlass.client import Client
-from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE
+from windlass.config.cluster_plugins import FILE_VARIABLE, own_node
 from windlass.errors import WindlassError
 from windlass.files import make_directories
 from windlass.logs import get_logger
@@ -33,7 +33,7 @@ log = get_logger(__name__)
 async def run(client: Client, section: Mapping[str, Any], *, is_manager: bool) -> None:
     """Watch the rollout until cancelled."""
     directory = RolloutDir(DataDir(Path(os.environ[FILE_VARIABLE]).parents[1]))
-    trigger = Trigger(client, directory, os.environ.get(NODE_VARIABLE, ""))
+    trigger = Trigger(client, directory, own_node())
     must_announce = is_manager
     retry_seconds = FIRST_RETRY_SECONDS
     while True:

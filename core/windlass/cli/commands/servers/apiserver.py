@@ -75,7 +75,7 @@ def apiserver(  # noqa: PLR0913, PLR0917 - one per option
 ) -> None:
     """Serve the API over TLS, with the certificates in DATA_DIR/pki."""
     from windlass.apiserver.options import ServerOptions  # noqa: PLC0415 - keeps other commands fast to start
-    from windlass.apiserver.server import serve  # noqa: PLC0415
+    from windlass.parts import PARTS  # noqa: PLC0415
 
     options = ServerOptions(
         data_dir.root,
@@ -90,4 +90,11 @@ def apiserver(  # noqa: PLR0913, PLR0917 - one per option
         limits=ApiConfig(certificate_seconds=certificate_seconds),
         keeper=data_dir.api_keeper if hold_sockets else None,
     )
-    serve(options)
+    if PARTS:
+        from windlass.apiserver.in_thread import serve_in_thread  # noqa: PLC0415 - the arbiter must stay light
+
+        serve_in_thread(options)
+    else:
+        from windlass.apiserver.server import serve  # noqa: PLC0415 - a shared process needs no gunicorn
+
+        serve(options)

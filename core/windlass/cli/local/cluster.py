@@ -15,7 +15,7 @@ from windlass.store.managed import MANAGED
 SERVICE_CIDR = "10.96.0.0/12"
 SERVICE_CIDRS = (SERVICE_CIDR,)
 LOOPBACK = "127.0.0.1"
-CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs"})
+CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs", "single_process"})
 """The options for which `up` refers to `windlass restart` while the cluster runs."""
 FORMAT_VERSION = 1
 """The version of the data directory's format. Release 0.1.0 wrote version 1 without recording it."""
@@ -31,6 +31,7 @@ class LocalCluster:
     `ingress`: the ports of HTTP and HTTPS, as in 80:443; '' for none.
     `joined`: the API server's URL, if `windlass join` added this machine to a cluster elsewhere.
     `plugins_dirs`: those of `--plugins-dir`, separated as in PATH.
+    `single_process`: the API server, the manager and this machine's own host agent share a process.
     `auto_node_ip`: `up` chose `node_ip`, because no `--node-ip` was given.
     `tls_sans`: more names and addresses for the API server's certificate.
     `auto_runtime`: `up` chose `runtime`, because no `--runtime` was given.
@@ -55,6 +56,7 @@ class LocalCluster:
     ingress: str = ""
     joined: str = ""
     plugins_dirs: str = field(default_factory=plugins_dirs_now)
+    single_process: bool = field(default=False, kw_only=True)
     auto_node_ip: bool = field(default=False, compare=False)
     auto_runtime: bool = field(default=False, compare=False)
     tls_sans: tuple[str, ...] = field(default=(), compare=False)
@@ -111,7 +113,12 @@ class LocalCluster:
 
     def save(self, data_dir: DataDir) -> None:
         """Write it to the data directory."""
-        write_private(data_dir.cluster_file, json.dumps({"version": FORMAT_VERSION, **asdict(self)}).encode())
+        options = asdict(self)
+        if options.pop("single_process"):
+            write_private(data_dir.single_process, b"")
+        else:
+            data_dir.single_process.unlink(missing_ok=True)
+        write_private(data_dir.cluster_file, json.dumps({"version": FORMAT_VERSION, **options}).encode())
 
     @classmethod
     def load(cls, data_dir: DataDir) -> Self | None:
@@ -124,6 +131,7 @@ class LocalCluster:
                     f"{data_dir.root} has format version {version}, but this release of Windlass reads only version "
                     f"{FORMAT_VERSION}. Upgrade Windlass"
                 )
+            known["single_process"] = data_dir.single_process.exists() and not known.get("joined")
             return cls._from_fields(with_current_paths(known, data_dir))
         except FileNotFoundError:
             return None

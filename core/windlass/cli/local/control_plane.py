@@ -57,14 +57,21 @@ def listen_addresses(cluster: LocalCluster, held: Collection[tuple[str, int]] = 
     return addresses
 
 
-def start_apiserver(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable) -> None:
-    """Start the API server. Raises ConfigError if its port is in use."""
+def apiserver_command(cluster: LocalCluster, data_dir: DataDir) -> list[str]:
+    """Return the command that starts the API server now. Raises ConfigError if its port is in use."""
     sockets = handover.borrow(data_dir.api_keeper)
     held = handover.addresses_of(sockets)
     for sock in sockets:
         sock.close()
     options = apiserver_options(cluster, data_dir, listen_addresses(cluster, held))
-    processes.start("apiserver", command_line("apiserver", options, cluster.config), cluster.environment_in(data_dir))
+    return command_line("apiserver", options, cluster.config)
+
+
+def start_apiserver(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start the API server unless it runs. Raises ConfigError if its port is in use."""
+    known = processes.get("apiserver")
+    if known is None or not known.running:
+        processes.start("apiserver", apiserver_command(cluster, data_dir), cluster.environment_in(data_dir))
 
 
 def close_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: float) -> None:
@@ -74,12 +81,20 @@ def close_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: f
     handover.dismiss(data_dir.api_keeper)  # a server that was still starting may have left another
 
 
+def manager_command(cluster: LocalCluster, data_dir: DataDir) -> list[str]:
+    """Return the command that starts the manager."""
+    return command_line("manager", manager_options(cluster, data_dir), cluster.config)
+
+
+def manager_variables(data_dir: DataDir) -> dict[str, str]:
+    """Return what a controller needs to run a command, as windlass-backups runs `windlass backup`."""
+    return {"WINDLASS_DATA_DIR": str(data_dir.root.absolute())}
+
+
 def start_manager(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable) -> None:
     """Start the manager unless it runs."""
-    command = command_line("manager", manager_options(cluster, data_dir), cluster.config)
-    # A controller may run a command, as windlass-backups runs `windlass backup`.
-    environment = {**cluster.environment_in(data_dir), "WINDLASS_DATA_DIR": str(data_dir.root.absolute())}
-    processes.start("manager", command, environment)
+    environment = cluster.environment_in(data_dir) | manager_variables(data_dir)
+    processes.start("manager", manager_command(cluster, data_dir), environment)
 
 
 def wait_for_manager(api: ApiConnection, processes: ProcessTable, since: datetime) -> None:

@@ -65,6 +65,11 @@ class DataDir:
         return self.root / "cluster.json"
 
     @property
+    def single_process(self) -> Path:
+        """A marker for `up --single-process`. Earlier releases would reject another field in `cluster_file`."""
+        return self.root / "single-process"
+
+    @property
     def inherited(self) -> Path:
         """The settings that `windlass join` took from the cluster."""
         return self.root / "inherited.json"

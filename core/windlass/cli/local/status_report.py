@@ -53,7 +53,7 @@ def add_processes(report: StatusReport, names: Sequence[str], processes: Process
     report.add("processes", states, _describe_processes(states))
     if running and not supervisor:
         report.warn("a process that exits will not be restarted; `windlass up` starts the supervisor")
-    elif unsupervised := sorted(running.intersection(names).difference(processes.kept())):
+    elif unsupervised := sorted(running.intersection(names).difference(processes.supervised())):
         report.warn(f"{', '.join(unsupervised)} will not be restarted after an exit; run `windlass up`")
     return running.issuperset(names)
 

@@ -30,6 +30,7 @@ from windlass_cluster.doctor.connectivity import check_connectivity
 from windlass_cluster.doctor.distribution import check_distribution
 from windlass_cluster.doctor.drivers import check_drivers
 from windlass_cluster.doctor.ensemble import check_ensemble
+from windlass_cluster.doctor.memory import check_memory
 from windlass_cluster.doctor.peers import check_peers
 from windlass_cluster.doctor.problems import read_diagnosis
 from windlass_cluster.doctor.volume_backups import BACKUPS_API, CLAIMS, check_backups
@@ -79,6 +80,9 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
         yield Finding(Level.SKIPPED, "machine", "the hollow runtime only simulates containers")
     elif cluster is None or cluster.has_agents:
         yield from _machine(cluster, data_dir, running, nodes)
+    memory = check_memory(cluster)
+    if memory:
+        yield memory
     yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
     if cluster is not None and cluster.has_member:
         yield from check_ensemble(data_dir, is_running=bool(running))

@@ -46,6 +46,11 @@ CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
     help="With --cluster: how long a machine must stay healthy before the next one has its turn. "
     f" [default: {SETTLE_SECONDS}]",
 )
+@click.option(
+    "--single-process/--no-single-process",
+    default=None,
+    help="Run the API server, the manager and the host agent in one process from now on, or each in its own.",
+)
 # A rollout passes this to the next release too, so it must stay.
 @click.option("--reason-file", type=FILE, hidden=True, help="Write to this file why a process did not come back.")
 @kubeconfig_options
@@ -58,6 +63,7 @@ def restart(  # noqa: PLR0913 - one per option
     *,
     is_cluster_wide: bool,
     settle_seconds: int | None,
+    single_process: bool | None,
     reason_file: Path | None,
     kubeconfig: Path | None,
     context: str,
@@ -66,13 +72,15 @@ def restart(  # noqa: PLR0913 - one per option
 
     This applies a changed configuration file, a new plugin or a new release. The file and the plugins are checked
     first. Without a PROCESS, all are restarted. The daemon of a runtime keeps running, and so does a
-    ZooKeeper member that the quorum needs.
+    ZooKeeper member that the quorum needs. Servers that share a process restart together.
     """
+    if single_process is not None and (names or is_cluster_wide):
+        raise click.UsageError("--[no-]single-process applies to this machine as a whole; omit PROCESS and --cluster")
     if not is_cluster_wide:
         if kubeconfig or context or settle_seconds is not None:
             raise click.UsageError("--kubeconfig, --context and --settle-seconds need --cluster")
         try:
-            _restart_machine(names, data_dir, config_path)
+            _restart_machine(names, data_dir, _up_options(config_path, single_process=single_process))
         except RestartError as error:
             if reason_file:
                 with suppress(OSError):  # a full disk may be the reason
@@ -97,7 +105,11 @@ def _application_advice(name: str) -> str:
     return f"{advice}; {hint}" if hint else advice
 
 
-def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None) -> None:
+def _up_options(config_path: Path | None, *, single_process: bool | None) -> Options:
+    return {"config": config_path, "single_process": single_process, "no_single_process": single_process is False}
+
+
+def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options) -> None:
     click.get_current_context().with_resource(unchanged(data_dir))
     check_not_live_copy(data_dir)
     check_not_moved_live(data_dir)
@@ -115,7 +127,7 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         raise ConfigError(
             f"no process named {unknown[0]}; choose from {', '.join(own)}; {_application_advice(unknown[0])}"
         )
-    cluster, drivers = plan_again(known, data_dir, processes, {"config": config_path})
+    cluster, drivers = plan_again(known, data_dir, processes, options)
     fixed = sorted(changed_options(known, cluster) - CHANGEABLE)
     if fixed:
         if fixed == ["runtime"] and not known.has_agents:

@@ -78,7 +78,7 @@ def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
 
 
 def _how_to_start(names: list[str], processes: ProcessTable) -> str:
-    if processes.supervisor_pid() and {*names} <= {*processes.running(), *processes.kept()}:
+    if processes.supervisor_pid() and {*names} <= {*processes.running(), *processes.supervised()}:
         return "The supervisor will restart the stopped processes. If one keeps exiting, read its log."
     return "Run `windlass up` to start the stopped processes"
 

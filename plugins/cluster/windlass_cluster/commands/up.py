@@ -18,6 +18,7 @@ from windlass.cli.local.config_changes import note_config_changes
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address, check_store_url, with_file_choices
+from windlass.cli.local.output import progress
 from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.preflight import AUTO, check_node_ip
 from windlass.cli.local.processes.location import check_not_moved_live
@@ -49,6 +50,7 @@ from windlass_cluster.commands.starting import (
     take_over_option,
 )
 from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
+from windlass_cluster.doctor.memory import check_memory
 from windlass_cluster.encryption import switching
 from windlass_cluster.growth.preflight import check_api_port, check_objects_follow, is_opened_to_lan
 from windlass_cluster.hosts import simulated
@@ -67,6 +69,7 @@ from windlass_cluster.lifecycle.sequence import (
     sync_ingress,
     was_started,
 )
+from windlass_cluster.lifecycle.single_process import check_single_process
 from windlass_cluster.planning.drivers import AGENT, Drivers
 from windlass_cluster.planning.plugins import check_drivers, has_host_agent
 from windlass_cluster.planning.ranges import plan_addresses
@@ -74,7 +77,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store, is_member_unusable
 
-CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods"})
+CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods", "single_process"})
 """The options that may change after `down --keep-pods`."""
 
 
@@ -91,7 +94,7 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
             "ingress": known.ingress,
         }
         return
-    options = ("store", "network", "port", "node_name", "max_pods", "nodes", "ingress")
+    options = ("store", "network", "port", "node_name", "max_pods", "nodes", "ingress", "single_process")
     context.default_map = {
         **{name: getattr(known, name) for name in options},
         "runtime": known.runtime or AUTO,
@@ -144,6 +147,11 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     type=click.IntRange(0, simulated.MAX_HOSTS),
     help="Simulate this many machines (node1, node2, ...), each a network namespace with its own host agent.  "
     "[default: this machine is the only Node]",
+)
+@click.option(
+    "--single-process/--no-single-process",
+    default=False,
+    help="Run the API server, the manager and the host agent in one process, which needs about 100 MB less memory.",
 )
 @click.option(
     "--ingress",
@@ -253,7 +261,14 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         report_ingress(cluster, data_dir)
         _report_orphaned_nodes(known, cluster, data_dir)
         report_degradations(cluster, data_dir)
+        _suggest_single_process(cluster)
         click.echo(export_line(data_dir))
+
+
+def _suggest_single_process(cluster: Cluster) -> None:
+    finding = check_memory(cluster)
+    if finding is not None:
+        progress(f"hint: {finding.detail}; {finding.fix}")
 
 
 def _read_prepared(options: dict[str, Any]) -> Prepared | None:
@@ -324,8 +339,10 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
         problem = lost_address(known, data_dir)
         if problem:
             raise ConfigError(problem)
-        chosen = {name: options[name] for name in ("max_pods", "ingress")}
-        return replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
+        chosen = {name: options[name] for name in ("max_pods", "ingress", "single_process")}
+        worker = replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
+        check_single_process(worker)
+        return worker
     remembered = context.get_parameter_source("runtime") is ParameterSource.DEFAULT_MAP
     auto_node_ip = options["node_ip"] in ("", AUTO)
     wanted = Cluster(
@@ -339,10 +356,12 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
         cluster_cidrs=options.get("cluster_cidr") or _configured_pod_ranges(config_path),
         service_cidrs=options["service_cidr"],
         tls_sans=options["tls_san"],
+        single_process=options["single_process"],
         auto_node_ip=auto_node_ip,
         inherited=known.inherited if known else "",
         auto_runtime=known.auto_runtime if known and remembered else options["runtime"] == AUTO,
     )
+    check_single_process(wanted)
     check_drivers(drivers.plugins, {"runtime": wanted.runtime, "network": wanted.network} if wanted.has_agents else {})
     check_store_url(drivers.plugins, wanted.store)
     if wanted.nodes:
@@ -454,8 +473,8 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
     if data_dir.pods_kept.exists():
         if not pods_can_stay:
             raise ConfigError(
-                f"pods were kept in {data_dir.root}, so only --config, --plugins-dir, --store, --ingress and "
-                "--max-pods may change; stop the pods first with `windlass down`"
+                f"pods were kept in {data_dir.root}, so only --config, --plugins-dir, --store, --ingress, "
+                "--single-process and --max-pods may change; stop the pods first with `windlass down`"
             )
         running -= {ZOOKEEPER, *daemon_names(processes)}  # what `down --keep-pods --keep-store` leaves
     if running and changed <= CHANGEABLE_BY_RESTART:

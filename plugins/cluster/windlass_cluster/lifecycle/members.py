@@ -74,9 +74,10 @@ def runtime_endpoint(cluster: Cluster, member: Member, drivers: "Drivers") -> st
     return needs.daemon.endpoint if needs.daemon else os.environ.get(needs.endpoint_variable, "")
 
 
-def _start_daemon(
+def start_runtime(
     cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: "Drivers"
 ) -> None:
+    """Start the daemon that a node's runtime needs, if any, unless it runs."""
     daemon = drivers.of_runtime(cluster, member.name).daemon
     if daemon:
         start_daemon(daemon, cluster, data_dir, member.name, member.host, processes)
@@ -91,14 +92,21 @@ def start_agent(
     *,
     may_register: bool = True,
 ) -> None:
-    """Start a runtime's daemon and its agent, unless they run. Raises HostError and NotReadyError.
+    """Start a runtime's daemon and its agent, unless they run. Raises HostError and NotReadyError."""
+    start_runtime(cluster, data_dir, member, processes, drivers)
+    known = processes.get(member.process)
+    if known is None or not known.running:
+        command = prepare_agent(cluster, data_dir, member, drivers, may_register=may_register)
+        processes.start(member.process, command, cluster.environment_in(data_dir, member.name))
+
+
+def prepare_agent(
+    cluster: Cluster, data_dir: DataDir, member: Member, drivers: "Drivers", *, may_register: bool = True
+) -> list[str]:
+    """Give an agent its certificate and its address, and return the command that starts it. Raises HostError.
 
     With `may_register`, the agent of a control plane gets a certificate that no earlier deletion of its Node revokes.
     """
-    _start_daemon(cluster, data_dir, member, processes, drivers)
-    known = processes.get(member.process)
-    if known is not None and known.running:
-        return
     if not cluster.joined:
         try:
             renew_node_certificate(data_dir, cluster, member.name, keep_date=not may_register)
@@ -110,8 +118,7 @@ def start_agent(
         simulated.connect(member.host, connected=True)
     endpoint = runtime_endpoint(cluster, member, drivers)
     options = member.options(cluster, data_dir) | agent_options(cluster, data_dir, member.name, endpoint)
-    command = member.inside(command_line("hostagent", options, cluster.config))
-    processes.start(member.process, command, cluster.environment_in(data_dir, member.name))
+    return member.inside(command_line("hostagent", options, cluster.config))
 
 
 def wait_alive(
@@ -181,7 +188,7 @@ def clean_member(
     command = member.inside([*WINDLASS, "hostagent", *arguments(options | member.options(cluster, data_dir))])
     environment = clean_environment(cluster.environment_in(data_dir, member.name))
     try:
-        _start_daemon(cluster, data_dir, member, processes, drivers)  # only the daemon can remove its containers
+        start_runtime(cluster, data_dir, member, processes, drivers)  # only the daemon can remove its containers
         result = run_while_progressing(command, environment, grace_seconds + CLEANUP_SECONDS)
     except subprocess.TimeoutExpired as error:
         raise WindlassError(f"the cleanup of node {member.name} made no progress for {error.timeout:g} s") from error

@@ -21,6 +21,7 @@ from windlass_cluster.lifecycle.members import Member, members, start_agent, wai
 from windlass_cluster.lifecycle.node_lease import ExtendAddresses, kept_ready
 from windlass_cluster.lifecycle.ready import wait_for_api
 from windlass_cluster.lifecycle.sequence import label_control_plane
+from windlass_cluster.lifecycle.single_process import shareable_processes, start_single_process
 from windlass_cluster.lifecycle.zookeeper import end_member_if_spared, start_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
@@ -51,20 +52,44 @@ def restart_processes(
 ) -> None:
     """Restart each process and wait until it is ready before the next. Raises RestartError at the first that fails."""
     controllers = {ingress_process(member): member for member in members(cluster, data_dir)}
-    for name in names:
+    for group in _groups(cluster, processes, names):
         try:
-            if name in controllers:
-                _restart_controller(cluster, data_dir, controllers[name], processes)
+            if group[0] in controllers:
+                _restart_controller(cluster, data_dir, controllers[group[0]], processes)
             else:
-                _hold_sockets(cluster, data_dir, processes, name)
-                with _node_kept_ready(cluster, data_dir, processes, name, extend_addresses):
-                    processes.end(name, GRACE_SECONDS)
-                    _start(cluster, data_dir, processes, drivers, name)
+                _restart_servers(cluster, data_dir, processes, drivers, group, extend_addresses)
         except WindlassError as error:
             raise RestartError(str(error)) from error
         finally:
-            processes.keep_running(name)
-        report(f"restarted {name}")
+            processes.keep_running(*group)
+        for name in group:
+            report(f"restarted {name}")
+
+
+def _groups(cluster: Cluster, processes: ProcessTable, names: Sequence[str]) -> list[list[str]]:
+    """Return what restarts at once. Those are the servers that share a process, before or after the restart."""
+    together = shareable_processes(cluster) if cluster.single_process or processes.sharing() else []
+    alone = [[name] for name in names if name not in together]
+    return [together, *alone] if len(alone) < len(names) else alone
+
+
+def _restart_servers(
+    cluster: Cluster,
+    data_dir: DataDir,
+    processes: ProcessTable,
+    drivers: Drivers,
+    names: Sequence[str],
+    extend_addresses: ExtendAddresses | None,
+) -> None:
+    for name in names:
+        _hold_sockets(cluster, data_dir, processes, name)
+    with _node_kept_ready(cluster, data_dir, processes, names[-1], extend_addresses):
+        for name in (*names[1:], names[0]):  # the others need the API server to stop cleanly
+            processes.end(name, GRACE_SECONDS)
+        since = datetime.now(UTC)
+        start_single_process(cluster, data_dir, processes, drivers)
+        for name in names:
+            _start(cluster, data_dir, processes, drivers, name, since)
 
 
 def restart_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, is_named: bool) -> None:
@@ -106,8 +131,9 @@ def _restart_controller(cluster: Cluster, data_dir: DataDir, member: Member, pro
     wait_for_ingress(cluster, data_dir, member, processes)
 
 
-def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, name: str) -> None:
-    since = datetime.now(UTC)
+def _start(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, name: str, since: datetime
+) -> None:
     if name == "apiserver":
         start_apiserver(cluster, data_dir, processes)
         wait_for_api(Api.of(cluster, data_dir), processes, for_pods=cluster.has_agents)

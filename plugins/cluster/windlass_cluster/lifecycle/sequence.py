@@ -38,6 +38,7 @@ from windlass_cluster.lifecycle.ingress import (
 )
 from windlass_cluster.lifecycle.members import members, remove_members, start_agent, stop_agent, wait_alive
 from windlass_cluster.lifecycle.ready import wait_for_api
+from windlass_cluster.lifecycle.single_process import start_single_process
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.lifecycle.zookeeper import roll_back_member, start_member, stop_member
 from windlass_cluster.processes import ProcessTable
@@ -125,7 +126,7 @@ def _is_registered(node: str, servers: Collection[str], data_dir: DataDir) -> bo
 
 def _start_agent_early(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
     """Start the agent if another control plane can serve it."""
-    if not cluster.has_agents:
+    if not cluster.has_agents or cluster.single_process:
         return
     member = members(cluster, data_dir)[0]
     servers = _other_control_planes(cluster, data_dir)
@@ -236,8 +237,8 @@ def _start(
             raise
     else:
         stop_member(processes)  # of a previous --store
-    if "apiserver" not in running:
-        start_apiserver(cluster, data_dir, processes)
+    start_single_process(cluster, data_dir, processes, drivers)
+    start_apiserver(cluster, data_dir, processes)
     start_manager(cluster, data_dir, processes)
     found = members(cluster, data_dir)
     # Nothing waits for the API server yet: the processes import their modules at the same time, and retry until it

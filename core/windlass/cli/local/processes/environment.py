@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from windlass.cli.local.processes.records import Records
+from windlass.cli.local.processes.records import Records, is_server
 
 SETTINGS = re.compile(r"WINDLASS_\w+|PATH|PYTHONPATH|TMPDIR|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)", re.ASCII)
 NOT_SETTINGS = re.compile(
@@ -19,7 +19,7 @@ NOT_SETTINGS = re.compile(
 def running_environment(records: Records) -> dict[str, str]:
     """Return the environment of the API server, or else of another running process. Empty if none runs."""
     for record in records.all():
-        if record.running and "windlass.cli" in record.command:
+        if record.running and is_server(record.command):
             with suppress(OSError):
                 entries = os.fsdecode(Path(f"/proc/{record.pid}/environ").read_bytes()).split("\0")
                 return dict(entry.split("=", 1) for entry in entries if "=" in entry)

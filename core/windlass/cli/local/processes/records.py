@@ -18,6 +18,7 @@ from windlass.errors import ConfigError
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
 DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
 SERVERS = ("apiserver", "manager", "hostagent", "ingress")
+SINGLE_PROCESS_MODULE = "windlass.cli.single_process"
 ZOOKEEPER = "zookeeper"
 KEEPER_MODULE = "windlass_cluster.zookeeper.keeper"
 OPTIONAL_KEYS = {
@@ -161,10 +162,15 @@ def spawn(command: Sequence[str], environment: Mapping[str, str], log_path: Path
         )
 
 
+def is_server(command: Sequence[str]) -> bool:
+    """Return whether a command runs one or several of Windlass's servers."""
+    return "windlass.cli" in command or SINGLE_PROCESS_MODULE in command
+
+
 def _is_named_process(name: str, command: Sequence[str], known: ProcessRecord | None) -> bool:
     """Return whether a command is the process of that name, and not a child that has inherited its log."""
     if name.partition("-")[0] in SERVERS:
-        return "windlass.cli" in command
+        return is_server(command)
     if name == ZOOKEEPER:
         return KEEPER_MODULE in command
     if known is not None:  # a daemon. On a simulated host, its recorded command starts with nsenter.

@@ -54,6 +54,10 @@ class ProcessTable(Records):
             self.mark_kept(name)
         self._supervisor().request("keep", names=names, environment=clean_environment({}))
 
+    def supervised(self) -> set[str]:
+        """Return the names of the processes that start again after an exit."""
+        return set(self.kept())
+
     def release(self, name: str) -> None:
         """Stop restarting a process."""
         (self.run_dir / f"{name}.kept").unlink(missing_ok=True)

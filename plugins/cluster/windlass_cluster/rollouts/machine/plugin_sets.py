@@ -18,6 +18,7 @@ from windlass.files import make_directories, sync_directory, write_atomically
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.reports.publishing import CONTROL_PLANE
 from windlass_cluster.lifecycle.members import members
+from windlass_cluster.lifecycle.single_process import shareable_processes
 from windlass_cluster.resolving.environments import Environment, describe_environment, find_mismatch
 from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine.children import run_child
@@ -208,7 +209,11 @@ def concerned_processes(host: Host, old: Sequence[Entry], new: Sequence[Entry]) 
     """Return the processes that use a plugin which differs between two sets, in the order of their start."""
     processes = [] if host.cluster.joined else [(name, name, "") for name in CONTROL_PLANE]
     processes += [(member.process, AGENT, member.name) for member in members(host.cluster, host.data_dir)]
-    return tuple(name for name, role, node in processes if _used(old, role, node) != _used(new, role, node))
+    concerned = {name for name, role, node in processes if _used(old, role, node) != _used(new, role, node)}
+    together = shareable_processes(host.cluster) if host.cluster.single_process else []
+    if concerned.intersection(together):
+        concerned.update(together)
+    return tuple(name for name, _, _ in processes if name in concerned)
 
 
 def _used(entries: Iterable[Entry], role: str, node: str) -> dict[str, object]:

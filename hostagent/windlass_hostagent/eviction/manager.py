@@ -108,9 +108,9 @@ class EvictionManager:
             return
         found = shortages(sample, [*self._policy.hard, *self._policy.soft])
         self.pressure.note(found, self._clock.monotonic())
-        # Adding up the usage of every pod is most of a check's cost.
+        # Sampling every pod and adding up its usage is most of a check's cost.
         is_usage_needed = found or any(map(has_storage_limit, self._pods()))
-        usage = pod_usage(await self._collector.summary(), sample) if is_usage_needed else {}
+        usage = await self._usage() if is_usage_needed else {}
         live = {p["metadata"]["uid"]: p for p in self._pods() if not is_terminal(p)}
         self._evicted = {uid: due for uid, due in self._evicted.items() if uid in live}
         running = [pod for uid, pod in live.items() if uid not in self._evicted and not is_critical(pod)]
@@ -135,6 +135,10 @@ class EvictionManager:
                     continue  # also for other thresholds of the disk: all are measured again first
             self._evict_one(shortage, running, usage)
             return
+
+    async def _usage(self) -> dict[str, PodUsage]:
+        summary = await self._collector.summary()
+        return pod_usage(summary, self._collector.containers())
 
     def _due(self, found: Sequence[Shortage]) -> list[Shortage]:
         """Return the shortages that have outlasted their grace period, and forget those that are resolved."""

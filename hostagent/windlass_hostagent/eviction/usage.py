@@ -1,15 +1,17 @@
 """Per-pod usage from the stats Summary, so that eviction and `kubectl top` use the same metrics. Pure."""
 
+from collections.abc import Sequence
+
 from windlass import Obj
+from windlass.plugin.interfaces.runtime import ContainerStats
 from windlass_hostagent.eviction.ranking import PodUsage
 from windlass_hostagent.pods.observation import LABEL_UID
-from windlass_hostagent.stats.sample import NodeSample
 
 
-def pod_usage(summary: Obj, sample: NodeSample) -> dict[str, PodUsage]:
+def pod_usage(summary: Obj, containers: Sequence[ContainerStats]) -> dict[str, PodUsage]:
     """Return the usage by pod uid."""
     pids: dict[str, int] = {}
-    for container in sample.containers:
+    for container in containers:
         uid = container.labels.get(LABEL_UID, "")
         pids[uid] = pids.get(uid, 0) + container.pids
     found = {}

@@ -28,6 +28,7 @@ class HollowAgent(HostAgent):
         self.pods.probes = self.probes
         if not has_procfs():
             self.maintenance.stats.read_node = partial(sample_simulated_machine, self.context.capacity.memory_bytes)
+            self.maintenance.stats.always_samples_containers = True  # the machine's usage is their sum
 
     def _build_provisioners(self, runtime_name: str) -> Mapping[str, VolumeProvisioner]:
         return {**super()._build_provisioners(runtime_name), **provisioners_of(self.settings.volumes.values())}

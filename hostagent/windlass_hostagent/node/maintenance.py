@@ -74,6 +74,7 @@ class NodeMaintenance:
             fail=fail,
         )
         self._memory_kills = MemoryKills(context, pods)
+        self._watchers = context.watchers
         self._clock = context.clock
         self._settings = settings
         self._filling = ""
@@ -98,6 +99,8 @@ class NodeMaintenance:
 
     def start(self, group: asyncio.TaskGroup) -> None:
         """Start the tasks in the agent's task group."""
+        if self._watchers.needs_every_sample:
+            self.stats.always_samples_containers = True
         group.create_task(self.stats.run(), name="stats")
         group.create_task(self._memory_kills.run(), name="memory-kills")
         group.create_task(self.images.run(), name="image-gc")

@@ -26,7 +26,7 @@ class Stats:
 
     async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Return the Summary, from which the API server builds `metrics.k8s.io`."""
-        resp.data = orjson.dumps(await _available(self._collector.summary()))
+        resp.data = orjson.dumps(await _available(self._collector.summary_with_rates()))
         resp.content_type = "application/json"
 
     async def on_get_resource(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:

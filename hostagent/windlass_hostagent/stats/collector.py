@@ -1,4 +1,9 @@
-"""Samples the machine and its containers every few seconds and keeps the last two samples."""
+"""Samples the machine and its volumes every few seconds, and its containers while their stats are read.
+
+A sample of the containers is most of the cost of an idle pod, because it reads several files of each and walks its
+writable layer. The first reader waits for a new sample. From then on they are taken in the background, so that a
+regular reader, such as an autoscaler, never waits and gets rates over the full interval.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -15,6 +20,10 @@ from windlass_hostagent.stats.sample import NodeSample, read_node
 from windlass_hostagent.stats.summary import build_summary
 
 HOUSEKEEPING_SECONDS = 10.0
+READER_SECONDS = 300.0
+"""How long containers are sampled after the last read. Prometheus takes a series for stale after this time."""
+MIN_RATE_SECONDS = 1.0
+"""The shortest time between the two samples of a CPU rate. The first reader of a rate waits this long."""
 FILES_SECONDS = 60.0
 """How long the measured size of the pods' node files, such as /etc/hosts, is reused."""
 VOLUME_SECONDS_PER_POD = 0.5
@@ -43,6 +52,8 @@ class StatsCollector:
     ) -> None:
         self.read_node: NodeReader = read_node
         """Samples the machine, in a thread."""
+        self.always_samples_containers = False
+        """Whether containers are also sampled without a reader."""
         self._node_name = node_name
         self._data_dir = data_dir
         self._runtime = runtime
@@ -50,6 +61,10 @@ class StatsCollector:
         self._clock = clock
         self._pods = pods
         self._volumes = volumes
+        self._sampling = asyncio.Lock()
+        self._read_at = float("-inf")
+        self._sampled_at = float("-inf")
+        self._latest: NodeSample | None = None
         self._before: NodeSample | None = None
         self._now: NodeSample | None = None
         self._used: Mapping[str, Sequence[Obj]] = {}
@@ -59,32 +74,48 @@ class StatsCollector:
 
     @property
     def latest(self) -> NodeSample | None:
-        """The last sample, or None before the first."""
-        return self._now
+        """The machine's last sample, or None before the first. It has containers only while they are read."""
+        return self._latest
 
     def containers(self) -> Sequence[ContainerStats]:
-        """Return the containers' stats in the last sample."""
+        """Return the containers' stats in the last sample. After a time without readers, there are none at first."""
+        self._read_at = self._clock.monotonic()
         return self._now.containers if self._now else ()
 
     async def run(self) -> None:
         """Sample until cancelled. A sample is skipped if the runtime does not respond."""
         while True:
             try:
-                await self.sample()
+                await self._refresh()
             except (RuntimeDriverError, TimeoutError, OSError) as error:
                 log.warning("stats_not_read", error=str(error) or "no response")
             await housekeeping(self._clock).sleep(HOUSEKEEPING_SECONDS)
 
-    async def sample(self) -> NodeSample:
-        """Take one sample. Raises RuntimeDriverError, TimeoutError and OSError."""
+    async def _refresh(self) -> None:
+        async with self._sampling:
+            now = self._clock.monotonic()
+            if not self.always_samples_containers and now - self._read_at >= READER_SECONDS:
+                self._before = None
+                self._now = None
+                await self._sample_machine(())
+            elif now - self._sampled_at >= MIN_RATE_SECONDS:
+                await self._sample_all()
+        await self._measure_volumes()
+
+    async def _sample_machine(self, containers: Sequence[ContainerStats]) -> NodeSample:
+        async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
+            status = await self._runtime.status()
+        self._latest = await asyncio.to_thread(self.read_node, self._data_dir, status.image_filesystem, containers)
+        return self._latest
+
+    async def _sample_all(self) -> NodeSample:
         async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
             containers = await self._runtime.container_stats()
-            status = await self._runtime.status()
-        found = await asyncio.to_thread(self.read_node, self._data_dir, status.image_filesystem, containers)
+        found = await self._sample_machine(containers)
         now = replace(found, files=await self._measure_files())
-        await self._measure_volumes()
         self._before = self._now
         self._now = now
+        self._sampled_at = self._clock.monotonic()
         return now
 
     async def _measure_volumes(self) -> None:
@@ -104,8 +135,16 @@ class StatsCollector:
         return self._files
 
     async def snapshot(self) -> tuple[NodeSample, Mapping[str, Obj]]:
-        """Return the last sample, taking one if there is none, and the node's pods by uid. Raises as `sample` does."""
-        return self._now or await self.sample(), {pod["metadata"]["uid"]: pod for pod in self._pods()}
+        """Return the last sample with containers, taking one if there is none, and the node's pods by uid.
+
+        Raises RuntimeDriverError, TimeoutError and OSError.
+        """
+        self._read_at = self._clock.monotonic()
+        now = self._now
+        if now is None:
+            async with self._sampling:
+                now = self._now or await self._sample_all()
+        return now, {pod["metadata"]["uid"]: pod for pod in self._pods()}
 
     async def read_counters(self) -> Mapping[str, Counters]:
         """Read the containers' counters now, by container ID. There are none while the runtime does not respond."""
@@ -118,9 +157,19 @@ class StatsCollector:
         return await asyncio.to_thread(self._counters.read, [container for container in containers if container.pid])
 
     async def summary(self) -> Obj:
-        """Return the Summary of the last two samples. Raises as `sample` does."""
+        """Return the Summary of the last two samples, without rates if there is only one. Raises as `snapshot` does."""
         now, pods = await self.snapshot()
         return build_summary(self._node_name, now, self._before, pods, self._used)
+
+    async def summary_with_rates(self) -> Obj:
+        """Return the Summary, after waiting for a second sample if there is only one. Raises as `snapshot` does."""
+        await self.snapshot()
+        if self._before is None:
+            await self._clock.sleep(max(0.0, self._sampled_at + MIN_RATE_SECONDS - self._clock.monotonic()))
+            async with self._sampling:
+                if self._before is None:
+                    await self._sample_all()
+        return await self.summary()
 
     def volume_usage(self) -> Mapping[str, Sequence[Obj]]:
         """Return the usage of the pods' volumes in the last sample, by pod uid."""

@@ -1,7 +1,7 @@
 """Builds `/stats/summary` and the `metrics.k8s.io` metrics from two samples. Pure.
 
 The shape is kubelet's `stats/v1alpha1` Summary: CPU in nanocores over the time between the samples and in cumulative
-core nanoseconds, everything else in bytes.
+core nanoseconds, everything else in bytes. Only `node.cpu.windowSeconds`, which is that time, is not the kubelet's.
 """
 
 from collections import defaultdict
@@ -115,7 +115,9 @@ def build_summary(
             by_pod[uid].append(container_summary(container, earlier.get(container.container_id), now))
     node_cpu: Obj = {"time": stamp(now.time), "usageCoreNanoSeconds": now.cpu_nanoseconds}
     if before is not None:
-        node_cpu["usageNanoCores"] = nano_cores(now.cpu_nanoseconds, before.cpu_nanoseconds, now.time - before.time)
+        seconds = now.time - before.time
+        node_cpu["usageNanoCores"] = nano_cores(now.cpu_nanoseconds, before.cpu_nanoseconds, seconds)
+        node_cpu["windowSeconds"] = max(1, round(seconds))
     return {
         "node": {
             "nodeName": node_name,

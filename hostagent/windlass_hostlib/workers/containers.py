@@ -81,7 +81,12 @@ class ContainerNode(PodInspecting, Protocol):
 
 @runtime_checkable
 class ContainerWatching(Protocol):
-    """Optional for a node worker. `windlass down` also builds it, and calls only `watch` and `before_removal`."""
+    """Optional for a node worker. `windlass down` also builds it, and calls only `watch` and `before_removal`.
+
+    The agent samples all containers for such a worker. One that calls `sampled_usage` at least once a minute while it
+    needs samples, or never, can set the attribute `polls_sampled_usage = True`. Containers are then sampled only while
+    it does, and its first calls may return None.
+    """
 
     def watch(self, node: ContainerNode) -> bool:
         """Return whether to call the other methods on this node. It is called first, and must not block."""

@@ -73,6 +73,11 @@ class ContainerWatchers:
         """Return whether any worker follows containers."""
         return bool(self._workers)
 
+    @property
+    def needs_every_sample(self) -> bool:
+        """Whether a worker may call `sampled_usage` without notice, such as only before a container's removal."""
+        return not all(getattr(worker.driver, "polls_sampled_usage", False) for worker in self._workers)
+
     def observe(self, pod: Obj, containers: Sequence[ContainerStatus]) -> None:
         """Pass on a pod's containers, if they have changed."""
         if self._workers:

@@ -10,8 +10,12 @@ from windlass.apimachinery.types import Obj
 from windlass_api.resource_metrics.v1beta1 import NODE_METRICS, POD_METRICS
 
 Summary = Mapping[str, Any]
-WINDOW = "10s"
-"""The agents' sampling interval."""
+WINDOW_SECONDS = 10
+"""The sampling interval of an agent that does not report it."""
+
+
+def _window(summary: Summary) -> str:
+    return f"{summary['node']['cpu'].get('windowSeconds', WINDOW_SECONDS)}s"
 
 
 def _usage(part: Mapping[str, Any]) -> dict[str, str] | None:
@@ -33,7 +37,7 @@ def node_metrics(node: Mapping[str, Any], summary: Summary) -> Obj | None:
         "apiVersion": NODE_METRICS.api_version,
         "metadata": _metadata(node, measured),
         "timestamp": measured,
-        "window": WINDOW,
+        "window": _window(summary),
         "usage": usage,
     }
 
@@ -53,7 +57,7 @@ def pod_metrics(pod: Mapping[str, Any], summary: Summary) -> Obj | None:
         "apiVersion": POD_METRICS.api_version,
         "metadata": {**_metadata(pod, measured), "namespace": pod["metadata"]["namespace"]},
         "timestamp": measured,
-        "window": WINDOW,
+        "window": _window(summary),
         "containers": containers,
     }
 

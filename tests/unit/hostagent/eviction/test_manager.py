@@ -54,6 +54,9 @@ class Collector:
         self.latest = None
         self.pods = {p["metadata"]["uid"]: p for p in pods}
 
+    def containers(self):
+        return self.latest.containers
+
     async def summary(self):
         return build_summary("n1", self.latest, None, self.pods, {})
 

@@ -79,3 +79,12 @@ async def test_a_worker_serves_the_paths_below_its_name(boxes):
         codes = [(await client.get(f"/workers/{path}")).status_code for path in ("toy/c", "toy/d", "mute/a")]
         assert codes == [404, 500, 404]
         assert (await client.post("/workers/toy/a/b", body=bytes(MAX_BODY_BYTES + 1))).status_code == 413
+
+
+@pytest.mark.parametrize("polls", [False, True])
+async def test_a_worker_gets_every_sample_unless_it_polls(boxes, polls):
+    box = boxes()
+    worker = Worker(box)
+    if polls:
+        worker.polls_sampled_usage = True
+    assert box.context.watchers.needs_every_sample is not polls

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 class HistoryWorker:
     """Keeps the logs of this node's pods, and reports their usage."""
 
+    polls_sampled_usage = True
+
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._node: ContainerNode | None = None

@@ -148,3 +148,10 @@ async def test_concurrent_requests_share_a_failure_but_later_ones_retry():
     assert agents.asked == ["n1"]
     await ask(handler, f"{NODES}/n1")
     assert agents.asked == ["n1", "n1"]
+
+
+async def test_the_window_is_the_one_that_the_agent_has_measured():
+    measured = summary(web={"a": used(1, 1)})
+    measured["node"]["cpu"]["windowSeconds"] = 1
+    handler = MetricsHandler(Agents(n1=measured), Reader(pod("web", "n1")), FakeClock())
+    assert (await ask(handler, f"{PODS}/web"))["window"] == "1s"

@@ -1,6 +1,7 @@
 """Follows the node's pods, and decides when to copy their logs and to measure them."""
 
 import asyncio
+import os
 from collections.abc import Collection, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
@@ -21,10 +22,12 @@ from windlass_hostlib.workers import ContainerNode, DirectoryWatch, PodContainer
 
 TICK_SECONDS = 10.0
 TICKS_PER_ROUND = 6
-"""Once in a round, running pods are measured, and the logs that cannot be watched are copied."""
+"""Once in a round, running pods are measured, and the logs that cannot be watched or have changed are checked."""
 FAILURE_SECONDS = 2 * TICKS_PER_ROUND * TICK_SECONDS
 """A failure that lasts recurs in each round, although small writes may succeed in between."""
 CONCURRENT_PODS = 4
+FileVersion = tuple[int, int, int]
+"""The inode, the size and the time of the last change."""
 log = get_logger(__name__)
 
 
@@ -38,6 +41,8 @@ class _Pod:
     watched: set[str] = field(default_factory=set)
     usage: Usage | None = None
     problem: str = ""
+    log_versions: list[FileVersion | None] = field(default_factory=list)
+    """Of the running containers' current files, in the last round."""
 
     def started(self) -> list[ContainerStatus]:
         started = [container for container in self.state.containers if container.started_at > 0]
@@ -55,7 +60,8 @@ class Collector:
         self.archive = archive
         self._pods: dict[str, _Pod] = {}
         self._changed: asyncio.Queue[str] = asyncio.Queue()
-        self._queued: set[str] = set()
+        self._queued: dict[str, bool] = {}
+        """By uid, whether the pod's logs are to be copied. It is measured in any case."""
         self._watch = DirectoryWatch()
         self._reporter = Reporter(archive, node.clock, self.erase)
         self._failure = ""
@@ -91,10 +97,10 @@ class Collector:
         self._queue(uid)
         asyncio.get_running_loop().call_later(2 * sources.SETTLE_SECONDS, self._queue, uid)
 
-    def _queue(self, uid: str) -> None:
+    def _queue(self, uid: str, *, copies: bool = True) -> None:
         if uid not in self._queued:
-            self._queued.add(uid)
             self._changed.put_nowait(uid)
+        self._queued[uid] = copies or self._queued.get(uid, False)
 
     def container_ids(self, uid: str) -> list[str] | None:
         """Return a pod's containers that have started; None if the pod is not on this node."""
@@ -148,10 +154,10 @@ class Collector:
     async def _follow_changes(self) -> None:
         while True:
             uid = await self._changed.get()
-            self._queued.remove(uid)
+            copies = self._queued.pop(uid)
             pod = self._pods.get(uid)
             if pod:
-                await self._sync(pod, is_forced=False)
+                await self._sync(pod, is_forced=False, copies=copies)
 
     async def _maintain(self, node: WorkerNode) -> None:
         while True:
@@ -160,13 +166,31 @@ class Collector:
                 for uid, pod in self._pods.items():
                     self._sample(pod)
                     if tick == TICKS_PER_ROUND and (pod.running() or pod.problem):
-                        self._queue(uid)
+                        self._queue(uid, copies=self._note_logs(pod) or bool(pod.problem))
                 try:
                     await in_own_thread(self.archive.trim)
                     if tick == TICKS_PER_ROUND:
                         await self._close_vanished({pod["metadata"]["uid"] for pod in node.pods()})
                 except OSError as error:
                     log.warning("history_not_trimmed", error=str(error))
+
+    def _note_logs(self, pod: _Pod) -> bool:
+        """Return whether a pod's logs may have changed since the last call.
+
+        A rotation's event may have been lost, but looking for that in the archive takes two threads for each container.
+        """
+        before = pod.log_versions
+        pod.log_versions = [self._log_version(pod, container) for container in pod.running()]
+        return None in pod.log_versions or pod.log_versions != before
+
+    def _log_version(self, pod: _Pod, container: ContainerStatus) -> FileVersion | None:
+        """Return the version of a watched container's current file, or None if that is unknown."""
+        with suppress(OSError, RuntimeDriverError):
+            files = self.node.log_files(container) if container.id in pod.watched else None
+            if files:
+                found = os.lstat(files.path)
+                return found.st_ino, found.st_size, found.st_mtime_ns
+        return None
 
     async def _close_vanished(self, listed: Collection[str]) -> None:
         """Finish the pods that were deleted while the node was down, and left no containers."""
@@ -175,18 +199,18 @@ class Collector:
             if uid not in listed and uid not in self._pods:
                 await self.before_removal(PodContainers(uid, namespace, PodStage.DELETED, ()))
 
-    async def _sync(self, pod: _Pod, *, is_forced: bool) -> None:
+    async def _sync(self, pod: _Pod, *, is_forced: bool, copies: bool = True) -> None:
         """Copy a pod's logs and measure it. One failure does not prevent the rest."""
         async with pod.lock:
             state = pod.state
             started = pod.started()
-            copies = (
+            copying = (
                 self._copy(state, container, is_forced=is_forced or container.id not in pod.watched)
-                for container in started
+                for container in (started if copies else ())
             )
             try:
                 try:
-                    await every(*copies)
+                    await every(*copying)
                 finally:
                     await self._measure(pod, state, started)
             except (OSError, RuntimeDriverError, ValueError) as error:
@@ -194,7 +218,8 @@ class Collector:
                     log.warning("history_not_stored", pod_uid=state.uid, error=str(error))
                 pod.problem = str(error)
             else:
-                pod.problem = ""
+                if copies:
+                    pod.problem = ""
 
     async def _copy(self, state: PodContainers, container: ContainerStatus, *, is_forced: bool) -> None:
         """Copy a container's new lines. Unless it is forced, that waits for the first rotation or the exit."""

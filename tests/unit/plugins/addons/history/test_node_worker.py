@@ -16,7 +16,7 @@ from windlass_history.node.measurements import Usage
 from windlass_history.node.worker import HistoryWorker
 from windlass_history.settings import HistorySchema
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
-from windlass_hostlib.workers import PodUsage, WorkerRequest
+from windlass_hostlib.workers import LogFiles, PodUsage, WorkerRequest
 
 
 class Agent:
@@ -28,6 +28,7 @@ class Agent:
         self.worker = HistoryWorker(NodeContext(config=HistorySchema().load({}), state_dir=directory / "history"))
         node = RuntimeNode(box.runtime, box.clock)
         node.pod_usage = self.pod_usage
+        self.node = node
         box.context.watchers.add([extension("node_workers/history", self.worker)], node)
 
     async def start(self):
@@ -205,3 +206,37 @@ async def test_an_archive_that_cannot_be_written_degrades_the_node_until_it_is_r
         await agent.box.advance(collector.FAILURE_SECONDS)
         states = await agent.worker.degradations()
     assert states == []
+
+
+@pytest.fixture
+async def logging_agent(agents, tmp_path, monkeypatch):
+    """An agent with a pod whose log is a file, and to which the events of that file's rotation are lost."""
+    path = tmp_path / "0.log"
+    path.write_text("2026-01-01T00:00:00.000000000Z stdout F a\n")
+    monkeypatch.setattr(collector.Collector, "_on_close", lambda _self, _uid: None)
+    agent = await agents().start()
+    agent.node.log_files = lambda _container: LogFiles(str(path), "cri", 3)
+    agent.usage = PodUsage("g", 1.0, 7)
+    await agent.run_pod()
+    await agent.box.advance(61)
+    return agent
+
+
+async def test_an_unchanged_log_is_not_read(logging_agent, monkeypatch):
+    reads = []
+    monkeypatch.setattr(collector.sources, "copy_files", lambda *arguments, **_options: reads.append(arguments) or True)
+    await logging_agent.box.advance(300)
+    assert reads == []
+
+
+async def test_a_pod_with_an_unchanged_log_is_measured(logging_agent):
+    logging_agent.usage = PodUsage("g", 20.0, 7)
+    await logging_agent.box.advance(61)
+    assert [report["cpuSeconds"] for report in logging_agent.reports] == [20.0]
+
+
+async def test_a_rotation_whose_event_is_lost_is_copied_in_the_next_round(logging_agent, tmp_path):
+    (tmp_path / "0.log").rename(tmp_path / "0.log.1")
+    (tmp_path / "0.log").touch()
+    await logging_agent.box.advance(60)
+    assert len(logging_agent.worker._collector.archive.rows("SELECT id FROM chunks")) == 1

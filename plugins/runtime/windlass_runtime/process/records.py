@@ -5,6 +5,7 @@ Blocks briefly.
 
 import contextlib
 import os
+import threading
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -44,6 +45,7 @@ class Records:
 
     root: Path
     _members: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
+    _has_members: threading.Event = field(default_factory=threading.Event, repr=False, compare=False)
     _ready: dict[str, tuple[Record, SandboxStatus]] = field(default_factory=dict, repr=False, compare=False)
     _running: dict[str, tuple[Record, ContainerStatus]] = field(default_factory=dict, repr=False, compare=False)
     _summaries: dict[str, Record] = field(default_factory=dict, repr=False, compare=False)
@@ -67,6 +69,8 @@ class Records:
             self._forget(directory.name)
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
             write_json(directory / "config.json", config)
+        if directory.parent.name == "containers":
+            self._add_member(directory.name)
 
     def _read(self, kind: str, identifier: str, name: str) -> dict[str, Any] | None:
         return read_json(f"{self.root}/{kind}/{_checked(identifier)}/{name}.json")  # a Path costs more than the read
@@ -154,14 +158,21 @@ class Records:
                 yield found
 
     def _members_of(self, sandbox_id: str) -> list[str]:
-        """Return a sandbox's containers. A container's sandbox never changes, so it is read once."""
+        """Return a sandbox's containers.
+
+        Each sync of a pod asks for them. So the directory is listed only once, and `create` adds later containers.
+        """
+        if not self._has_members.is_set():
+            for container_id in self._ids("containers"):
+                self._add_member(container_id)
+            self._has_members.set()
         members = self._members.copy()  # other threads remove entries
-        present = set(os.listdir(f"{self.root}/containers"))  # noqa: PTH208 - as above
-        for container_id in present.difference(members):
-            config = self.summary(container_id)
-            if config is not None:
-                members[container_id] = self._members[container_id] = str(config["sandbox_id"])
         return sorted([container_id for container_id, owner in members.items() if owner == sandbox_id])
+
+    def _add_member(self, container_id: str) -> None:
+        config = self.summary(container_id)
+        if config is not None:
+            self._members[container_id] = str(config["sandbox_id"])
 
     def _forget(self, identifier: str) -> None:
         for cache in (self._members, self._ready, self._running, self._summaries):

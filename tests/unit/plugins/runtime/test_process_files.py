@@ -267,6 +267,18 @@ def test_listing_one_pod_reads_only_its_own_containers(tmp_path, monkeypatch):
     assert [c.id for c in found.containers("s3")] == ["c13"]
 
 
+def test_listing_one_pod_does_not_list_the_other_containers_again(tmp_path, monkeypatch):
+    common = {"image": "a", "image_id": "a", "labels": {}, "created_at": 1.0, "attempt": 0, "name": "main"}
+    earlier = records.Records(tmp_path)
+    earlier.prepare()
+    earlier.create(earlier.container_dir("old"), {**common, "sandbox_id": "s"})
+    found = records.Records(tmp_path)
+    list(found.containers("s"))
+    monkeypatch.setattr(os, "listdir", None)
+    found.create(found.container_dir("new"), {**common, "sandbox_id": "s"})
+    assert [c.id for c in found.containers("s")] == ["new", "old"]
+
+
 def test_usage_without_groups_is_the_sessions():
     assert stats.session_usage(os.getsid(0)).pids >= 1
 

@@ -15,9 +15,9 @@ from windlass.apimachinery.apply import batches
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
+from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import APPLY_PATCH, Client, path_of
 from windlass.client.manifests import ObjectResult
-from windlass.clock import SystemClock
 from windlass.errors import ApiError, BadRequestError, ConflictError, NotFoundError
 from windlass.version import missing_kind_hint
 
@@ -157,7 +157,7 @@ class EachObject:
     async def _resolve(self, manifest: Manifest) -> Resource:
         """Return an object's resource. It takes a moment until a new CRD is served."""
         key = (manifest.api_version, manifest.kind)
-        clock = SystemClock()
+        clock = BlockingClock()
         deadline = clock.monotonic() + (batches.ESTABLISH_SECONDS if key in self._defined else 0)
         self._defined.discard(key)
         while (resource := await self._find(manifest)) is None:

@@ -1,0 +1,21 @@
+"""The plugin `windlass-pools-command`."""
+
+from collections.abc import Sequence
+
+from windlass import hookimpl
+from windlass_pools import Provider, ProviderContext, ProviderRegistration
+
+windlass_hookspec_versions = (1,)
+windlass_minimum_version = "0.5.0"
+
+
+def _build(context: ProviderContext) -> Provider:
+    from windlass_pools.providers.command import CommandProvider  # noqa: PLC0415
+
+    return CommandProvider(context)
+
+
+@hookimpl(optionalhook=True)
+def register_machine_providers() -> Sequence[ProviderRegistration]:
+    """Register the provider `command`."""
+    return [ProviderRegistration("command", _build, "runs the commands in the pool's settings")]

@@ -6,7 +6,7 @@ This module has the names that most plugins need. docs/extend/plugins.md lists t
 from typing import TYPE_CHECKING
 
 from windlass import lazy_names, moved
-from windlass.apimachinery.scheme import Column, KindDefinition, Resource, Strategy
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.clock import Clock
 from windlass.errors import (
@@ -39,6 +39,7 @@ from windlass.plugin.registration import CommandRegistration, DriverRegistration
 from windlass.version import __version__
 
 if TYPE_CHECKING:
+    from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
     from windlass.plugin.contexts import (
         AuthenticatorContext,
         DriverContext,
@@ -147,8 +148,9 @@ __all__ = [
     "hookimpl",
     "hookspec",
 ]
-# Every command imports this module, and few need a hook or an interface.
+# Every command imports this module, and few need a kind's definition, a hook or an interface.
 _MODULES = {
+    "apimachinery.scheme": "Column KindDefinition Strategy",
     "plugin.contexts": "AuthenticatorContext DriverContext HttpContext MetricsContext NodeContext PrerequisitesContext "
     "SchedulerContext StoreContext",
     "plugin.hookspecs": "hookimpl hookspec",

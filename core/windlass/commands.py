@@ -12,16 +12,16 @@ from windlass.cli.connection import Connection, Seconds, connect, connection_of,
 from windlass.cli.disconnects import finishing, is_disconnected
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
-from windlass.cli.manifest_files import read_files
 from windlass.cli.options import config_option, data_dir_option, log_level_option, plugins_dir_option
-from windlass.cli.questions import confirm, is_interactive, prompt_secret
-from windlass.cli.results import show_results
-from windlass.cli.submission import read_submission, submission_options
 from windlass.cli.terminal import echo_styled, unfiltered_output
 from windlass.config import load_config
 from windlass.errors import PluginError
 
 if TYPE_CHECKING:
+    from windlass.cli.manifest_files import read_files
+    from windlass.cli.questions import confirm, is_interactive, prompt_secret
+    from windlass.cli.results import show_results
+    from windlass.cli.submission import read_submission, submission_options
     from windlass.cli.toolkit.command import ScopedCommand, all_namespaces_option, scoped_command
     from windlass.cli.toolkit.completion import complete_targets
     from windlass.cli.toolkit.scope import Scope
@@ -62,8 +62,12 @@ __all__ = [
     "submission_options",
     "unfiltered_output",
 ]
-# The plugin loader would add a quarter to the start of a command that only calls the API.
+# Few commands need all of these. The plugin loader alone would add a quarter to the start of one that calls the API.
 _MODULES = {
+    "cli.manifest_files": "read_files",
+    "cli.questions": "confirm is_interactive prompt_secret",
+    "cli.results": "show_results",
+    "cli.submission": "read_submission submission_options",
     "cli.toolkit.command": "ScopedCommand all_namespaces_option scoped_command",
     "cli.toolkit.completion": "complete_targets",
     "cli.toolkit.scope": "Scope",

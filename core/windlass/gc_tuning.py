@@ -118,6 +118,17 @@ def importing_for_life() -> Iterator[None]:
 
 
 @contextmanager
+def collecting_for_command() -> Iterator[None]:
+    """Use the threshold `YOUNG` in a block. A short command then exits before its first collection."""
+    young, *older = gc.get_threshold()
+    gc.set_threshold(young and max(young, YOUNG), *older)  # 0 is off
+    try:
+        yield
+    finally:
+        gc.set_threshold(young, *older)
+
+
+@contextmanager
 def seldom_collecting() -> Iterator[None]:
     """Collect cycles less often in a block, and restore the thresholds when the last such block exits.
 

@@ -8,10 +8,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from windlass.apimachinery.names import validate_dns1123_subdomain
-from windlass.apimachinery.types import Obj, ObjectT_co, ObjView
+from windlass.apimachinery.resource import Resource as Resource  # noqa: PLC0414 - imported from here too
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.errors import FieldError, PluginError
 
 if TYPE_CHECKING:
@@ -19,28 +20,6 @@ if TYPE_CHECKING:
 
 ALL_STATUS_METADATA: tuple[str, ...] = ("labels", "annotations", "finalizers", "ownerReferences")
 """What the `status` subresource of most Kubernetes kinds writes besides the status."""
-
-
-class Resource(NamedTuple, Generic[ObjectT_co]):
-    """Identifies an API resource. A client builds request paths from it.
-
-    Its objects have the type `Obj`. To give them another, write `Resource[Website]("example.org", "v1", "websites")`.
-    """
-
-    group: str
-    version: str
-    plural: str
-    namespaced: bool = True
-
-    @property
-    def api_version(self) -> str:
-        """`v1` for the core group, `group/version` for the others."""
-        return f"{self.group}/{self.version}" if self.group else self.version
-
-    @property
-    def qualified(self) -> str:
-        """`pods` or `deployments.apps`: how kubectl and error messages name a resource."""
-        return f"{self.plural}.{self.group}" if self.group else self.plural
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """The built-in API resources, for use with `Client` and informers."""
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 
 CONFIGMAPS = Resource("", "v1", "configmaps")
 ENDPOINTS = Resource("", "v1", "endpoints")

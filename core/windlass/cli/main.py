@@ -18,7 +18,7 @@ from windlass.cli.kubectl.spelling import split_leading_options
 from windlass.cli.own_commands import FALLBACK_COMMANDS, OWN_COMMANDS, Command, resolve
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
 from windlass.errors import ConfigError, WindlassError
-from windlass.gc_tuning import seldom_collecting
+from windlass.gc_tuning import collecting_for_command, seldom_collecting
 from windlass.plugin.loading.reserved import is_reserved
 from windlass.plugin.registration import CommandRegistration
 from windlass.version import is_core_alone
@@ -137,8 +137,8 @@ class WindlassGroup(click.Group):
             return args[0], resolve(overriding), args[1:]
         if not IS_LINUX and not ctx.resilient_parsing and {*ctx.help_option_names}.isdisjoint(args):
             _check_portable(self._all(ctx).get(args[0].removeprefix(BUILT_IN)))
-        if not (ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0])):
-            ctx.fail(overview.unknown_command(args[0], self._visible(ctx)))
+        if not ctx.resilient_parsing and not args[0].startswith("-"):
+            self._prepare(ctx, args[0])
         name, command, rest = super().resolve_command(ctx, args)
         is_own = not name or name.startswith(BUILT_IN) or self._own(ctx, name)
         if not is_own and not self._from_plugins(ctx).is_built_in(args[0]):
@@ -146,6 +146,15 @@ class WindlassGroup(click.Group):
         if name:
             _protect(ctx, self._find(ctx, name), rest)
         return name, command, rest
+
+    def _prepare(self, ctx: click.Context, name: str) -> None:
+        """Reject an unknown command. Tune the collector for a client, but not for what may become a server."""
+        with seldom_collecting():
+            found = self._find(ctx, name)
+        if not found:
+            ctx.fail(overview.unknown_command(name, self._visible(ctx)))
+        if isinstance(found, CommandRegistration) and found.group == "applications":
+            ctx.with_resource(collecting_for_command())
 
     def _own(self, ctx: click.Context, name: str) -> Command | None:
         """Return core's command of this name, unless it is a fallback for a built-in plugin that is installed."""

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from windlass.errors import BadRequestError, ConfigError
-from windlass.plugin.converting import is_manifest
 
 if TYPE_CHECKING:
     from windlass.apimachinery.parsing.manifests import Manifest
@@ -101,6 +100,7 @@ def parse_files(files: Mapping[str, bytes]) -> "list[Manifest]":
     """Return the objects of manifest files. Raises BadRequestError."""
     from windlass.apimachinery.parsing.manifests import parse_manifests  # noqa: PLC0415 - usually the server parses them
     from windlass.apimachinery.parsing.yamlparse import Budget  # noqa: PLC0415
+    from windlass.plugin.converting import is_manifest  # noqa: PLC0415
 
     budget = Budget(MAX_PARSED_VALUES, MAX_PARSED_BYTES)
     manifests = []

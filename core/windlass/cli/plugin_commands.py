@@ -1,7 +1,7 @@
 """Find the commands of plugins. The options that affect this are read early, because the command is not known yet."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -45,6 +45,7 @@ class PluginCommands:
         self._path = next(reversed(_values(arguments, "--config")), "")
         self._directories = _values(arguments, "--plugins-dir")
         self._config = load_config(None).plugins
+        self._read_tables: dict[str, dict[str, Found]] = {}
         # A command reports an invalid file itself, and a plugin's `--config` may mean something else.
         with suppress(ConfigError, OSError):
             self._recall(_data_dir(arguments))
@@ -66,7 +67,7 @@ class PluginCommands:
 
     def get(self, name: str) -> Command | None:
         """Return a command. Raises ConfigError if it is disabled, or if its plugin is blocked."""
-        found = self._of_cluster_manager.get(name) or self._installed.get(name) or self._from_directories.get(name)
+        found = self._find_installed(name) or self._from_directories.get(name)
         if found:
             reason = self._disabled_reason(name, found.owner)
             if reason:
@@ -88,13 +89,23 @@ class PluginCommands:
 
     def is_built_in(self, name: str) -> bool:
         """Return whether a command belongs to a built-in plugin."""
-        found = self._of_cluster_manager.get(name) or self._installed.get(name)
+        found = self._find_installed(name)
         return found is not None and not found.is_third_party
 
     def built_in(self, name: str) -> Command | None:
         """Return a built-in plugin's command, even if a third party's overrides it."""
-        found = self._of_cluster_manager.get(name) or self._of_built_in_plugins.get(name)
+        found = self._find_built_in(name)
         return found.value if found else None
+
+    def _find_built_in(self, name: str) -> Found | None:
+        """Import the tables only up to the one that has the command."""
+        tables = map(self._table, (CLUSTER_MANAGER, *self._tables))
+        return next((table[name] for table in tables if name in table), None)
+
+    def _find_installed(self, name: str) -> Found | None:
+        if name not in self._of_cluster_manager and self._has_third_parties:
+            return self._installed.get(name)
+        return self._find_built_in(name)
 
     def _disabled_reason(self, name: str, plugin: str) -> str:
         if plugin in self._config.blocked:
@@ -102,14 +113,15 @@ class PluginCommands:
         full = f"commands/{name}"
         return f"{full} is in [plugins] disabled" if full in self._config.disabled else ""
 
-    @cached_property
+    @property
     def _of_cluster_manager(self) -> dict[str, Found]:
         """The commands that stop and diagnose a cluster. No other plugin is loaded, so none can delay or break them."""
-        return _read_tables({name: target for name, target in self._tables.items() if name == CLUSTER_MANAGER})
+        return self._table(CLUSTER_MANAGER)
 
-    @cached_property
-    def _of_built_in_plugins(self) -> dict[str, Found]:
-        return _read_tables(self._tables)
+    def _table(self, plugin: str) -> dict[str, Found]:
+        if plugin not in self._read_tables:
+            self._read_tables[plugin] = _read_table(plugin, self._tables[plugin]) if plugin in self._tables else {}
+        return self._read_tables[plugin]
 
     @cached_property
     def _tables(self) -> dict[str, str]:
@@ -126,7 +138,9 @@ class PluginCommands:
     @cached_property
     def _installed(self) -> dict[str, Found]:
         """Third parties can wrap the hook, so with any of them it is called instead of reading the tables."""
-        return _load(load_config(None).plugins) if self._has_third_parties else self._of_built_in_plugins
+        if self._has_third_parties:
+            return _load(load_config(None).plugins)
+        return {name: found for plugin in self._tables for name, found in self._table(plugin).items()}
 
     @cached_property
     def _from_directories(self) -> dict[str, Found]:
@@ -154,16 +168,14 @@ def _data_dir(arguments: Sequence[str]) -> DataDir:
     return DataDir(Path(next(reversed(_values(arguments, "--data-dir")), default_data_dir())))
 
 
-def _read_tables(tables: Mapping[str, str]) -> dict[str, Found]:
-    found: dict[str, Found] = {}
-    for plugin, table in tables.items():
-        try:
-            found |= {command.name: Found(plugin, command) for command in resolve_name(table)}
-        except ModuleNotFoundError as error:
-            from windlass.plugin.loading.installation import MISSING_FILES  # noqa: PLC0415 - imports importlib.metadata
+def _read_table(plugin: str, table: str) -> dict[str, Found]:
+    try:
+        return {command.name: Found(plugin, command) for command in resolve_name(table)}
+    except ModuleNotFoundError as error:
+        from windlass.plugin.loading.installation import MISSING_FILES  # noqa: PLC0415 - imports importlib.metadata
 
-            click.echo(f"warning: plugin {plugin}: {error}; {MISSING_FILES}", err=True)
-    return found
+        click.echo(f"warning: plugin {plugin}: {error}; {MISSING_FILES}", err=True)
+        return {}
 
 
 def _load(config: PluginsConfig) -> dict[str, Found]:

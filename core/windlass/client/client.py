@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypedDict, Unpack, o
 import orjson
 
 from windlass.apimachinery.decoding.nulls import drop_nulls
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.status import from_status
 from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
 from windlass.client.messages import HttpRequest, HttpResponse, Transport

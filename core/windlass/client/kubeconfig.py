@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlsplit
 
+from windlass.apimachinery.parsing.simple_yaml import parse_simple_mapping
 from windlass.apimachinery.types import Obj
 from windlass.certificates import Reloader
 from windlass.client.access import fields
@@ -240,7 +241,7 @@ def cluster_authority(path: str | os.PathLike[str]) -> str:
 
 def parse_kubeconfig(text: str, file: Path) -> Obj:
     """Parse a kubeconfig and check its structure. An empty file is an empty kubeconfig. Raises ConfigError."""
-    config = _parse_yaml(text, file)
+    config = parse_simple_mapping(text) or _parse_yaml(text, file)
     for section, key in SECTIONS.items():
         entries = config.get(section) or []
         if not isinstance(entries, list) or not all(

@@ -14,7 +14,7 @@ from urllib.parse import quote
 
 import orjson
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.status import from_status
 from windlass.apimachinery.types import Obj
 from windlass.client.client import JSON, Client, error_of

@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import orjson
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.status import from_status, to_status
 from windlass.apimachinery.types import ObjView
 from windlass.errors import ApiError, BadRequestError

@@ -10,13 +10,13 @@ import orjson
 from windlass import NotFoundError, Obj
 from windlass.cli.connection import Seconds
 from windlass.cli.kubectl.spelling import dry_run_note
+from windlass.cli.manifest_files import path_options
 from windlass.cli.results import show_results
-from windlass.cli.submission import read_submission
+from windlass.cli.submission import read_submission, submission_options
 from windlass.cli.toolkit.command import (
     all_namespaces_option,
     dry_run_option,
     field_selector_option,
-    file_options,
     given_namespace,
     scoped_command,
     selector_option,
@@ -33,7 +33,8 @@ from windlass.client.rollout import wait_until_deleted
 
 @scoped_command()
 @click.argument("arguments", nargs=-1, metavar="[KIND NAME... | KIND/NAME...]", shell_complete=complete_targets)
-@file_options(required=False)
+@path_options(required=False)
+@submission_options
 @click.option("--only-created", is_flag=True, help="With -f, keep what the files did not create, or share with others.")
 @selector_option
 @field_selector_option

@@ -17,7 +17,6 @@ from windlass.cli.hints import directory_hint
 from windlass.cli.kubectl.spelling import KubectlCommand
 from windlass.cli.manifest_files import path_options
 from windlass.cli.options import data_dir_option
-from windlass.cli.submission import submission_options
 from windlass.cli.toolkit.completion import complete_namespaces
 from windlass.cli.toolkit.scope import Scope
 
@@ -95,11 +94,6 @@ def current_scope() -> Scope:
     if ctx.params.get("all_namespaces"):
         return Scope(connection, "")
     return Scope(connection, given_namespace() or connection.kubeconfig.namespace or "default")
-
-
-def file_options(*, required: bool) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """Add `-f` and `-k`, which are passed as `paths`, `-R`, and the options of `read_submission`."""
-    return lambda command: path_options(required=required)(submission_options(command))
 
 
 def naming_file_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -13,7 +13,7 @@ import orjson
 
 from windlass.apimachinery.apply import batches
 from windlass.apimachinery.parsing.manifests import Manifest
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import APPLY_PATCH, Client, path_of

@@ -62,6 +62,7 @@ def _is_own(folder: str) -> bool:
 
 def _read(folder: str) -> str:
     try:
-        return Path(folder, "entry_points.txt").read_text(encoding="utf-8", errors="replace")
+        with open(f"{folder}/entry_points.txt", encoding="utf-8", errors="replace") as file:  # noqa: PTH123 - as above
+            return file.read()
     except OSError:
         return ""

@@ -8,13 +8,15 @@ from functools import partial
 import click
 
 from windlass import NotFoundError, Obj
-from windlass.cli.toolkit.command import ScopedCommand, file_options, given_namespace
+from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.apimachinery.parsing.yamlwrite import to_yaml
+from windlass.cli.manifest_files import path_options
+from windlass.cli.submission import submission_options
+from windlass.cli.toolkit.command import ScopedCommand, given_namespace
 from windlass.cli.toolkit.documents import LAST_APPLIED, without_managed_fields
 from windlass.cli.toolkit.sending import Sender
 from windlass.client.manifests import ObjectResult
 from windlass.commands import Scope, echo_styled, read_submission, scoped_command, show_results
-from windlass.documents import to_yaml
-from windlass.objects import annotations_of, labels_of
 
 STYLES = (("---", "bold"), ("+++", "bold"), ("@@", "cyan"), ("-", "red"), ("+", "green"))
 GENERATED = ("uid", "creationTimestamp", "resourceVersion", "generation")
@@ -28,7 +30,8 @@ class _DiffCommand(ScopedCommand):
 
 
 @scoped_command(cls=_DiffCommand)
-@file_options(required=True)
+@path_options(required=True)
+@submission_options
 @click.option("--prune", is_flag=True, help="Also show what `windlass apply --prune` would delete.")
 @click.option("--force-conflicts", is_flag=True, help="Compare with `windlass apply --force-conflicts`.")
 @click.option("--field-manager", default="", help="Owner of the applied fields.  [default: windlass-apply]")

@@ -4,7 +4,6 @@ import click
 
 from windlass import Obj, WindlassError
 from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_condition_true
-from windlass.apimachinery.selectors import format_label_selector
 from windlass.apis.resources import PODS
 from windlass.commands import Scope, Target
 
@@ -14,6 +13,8 @@ CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 
 def pod_selector(target: Target, obj: Obj) -> str:
     """Return the label selector of an object's pods. Raises WindlassError if it has none."""
+    from windlass.apimachinery.selectors import format_label_selector  # noqa: PLC0415 - a named pod needs none
+
     selector = obj.get("spec", {}).get("selector")
     if isinstance(selector, dict):
         text = format_label_selector(selector)

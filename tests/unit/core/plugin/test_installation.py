@@ -69,7 +69,8 @@ def test_a_built_in_without_its_files_says_how_to_repair_it(install):
 def test_commands_work_while_the_files_of_another_plugin_are_missing(monkeypatch):
     tables = {**plugin_commands.own_entry_points(plugin_commands.TABLES), "windlass-dashboard": "windlass_deleted:ALL"}
     monkeypatch.setattr(plugin_commands, "own_entry_points", lambda _group: tables)
-    result = run_windlass(["describe", "--help"])
+    assert run_windlass(["describe", "--help"]).exit_code == 0
+    result = run_windlass(["--help"])
     assert result.exit_code == 0
     assert "windlass-dashboard" in result.stderr
     assert REPAIR in result.stderr

@@ -158,7 +158,7 @@ async def test_denial_is_not_retried(follow):
 
 def test_logs_are_merged_by_time_and_a_failed_one_is_reported(capsysbinary):
     server = Server(None, [line(1, "a"), line(3, "c")[:-1]], [UnavailableError("down")], [line(2, "\x1b\rb")])
-    scope = SimpleNamespace(run=lambda work: asyncio.run(work(server)))
+    scope = SimpleNamespace(run_light=lambda work: asyncio.run(work(server)))
     sources = [Source("default", name, name, "main") for name in "xyz"]
     assert not print_merged(scope, sources, {}, Printer(prefixes=True, timestamps=False))
     assert capsysbinary.readouterr() == (

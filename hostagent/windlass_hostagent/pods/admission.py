@@ -74,7 +74,7 @@ def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, 
     wanted = pod_requests(pod["spec"])
     claimed = {mapping["resourceName"] for mapping in extended_claim_mappings(pod)}
     max_pods = int(allocatable.get("pods", "110"))
-    if len(others) < max_pods and not any(wanted.values()):
+    if len(others) < max_pods and _fits_beside_all(wanted, others, allocatable):
         return None
     active = [other.requests for other in others if other.is_active]
     if len(active) + 1 > max_pods:
@@ -91,6 +91,15 @@ def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, 
         if amount and used + amount > capacity:
             return _out_of(name, amount, used, capacity)
     return None
+
+
+def _fits_beside_all(wanted: Mapping[str, int], others: Collection[Admitted], allocatable: Mapping[str, str]) -> bool:
+    """Return whether requests fit even if every other pod is active, which costs much more to find out."""
+    for name, amount in wanted.items():
+        capacity = resource_amount(name, allocatable.get(name, "0"))
+        if amount and amount + sum(other.requests.get(name, 0) for other in others) > capacity:
+            return False
+    return True
 
 
 def missing_resource_warning(pod: Obj, allocatable: Mapping[str, str], node: Obj | None) -> str:

@@ -137,3 +137,8 @@ async def test_a_rejected_pod_takes_nothing_from_the_next(boxes):
     await box.advance(3)
     reasons = [box.api.stored("pods", name)["status"].get("reason") for name in ("rejected", "first", "second")]
     assert reasons == ["PodOSNotSupported", None, "NodePorts"]
+
+
+def test_a_pod_that_fits_beside_all_others_needs_only_their_requests():
+    others = [SimpleNamespace(requests={"cpu": 500}), SimpleNamespace(requests={"cpu": 500})]
+    assert rejection_of(pod(cpu="1"), others, ALLOCATABLE, NODE) is None

@@ -1,6 +1,6 @@
 """The CPU time that one more idle pod costs, without probes and with an HTTP probe every 10 seconds.
 
-It is the difference between a cluster with one pod and the same cluster with 101, on the `process` runtime. All of
+It is the difference between a cluster with 101 pods and the same cluster with one, on the `process` runtime. All of
 Windlass's processes count, and the containers do not. The target is 0.1 ms per second for a pod without probes.
 Needs root, and takes under four minutes.
 """
@@ -75,9 +75,9 @@ def deploy(cluster, name, replicas, script, fields):
 def report(title, used, baseline):
     """Print the cost of a pod, and each program's part of it. Return that cost."""
     cost = (used.total() - baseline.total()) / PODS
-    print(f"{title}: {cost:.3f} ms of CPU time per second", flush=True)
+    print(f"{title}: {cost:.3f} ms of CPU time per second")
     for name, milliseconds in used.most_common():
-        print(f"  {name:<60}{(milliseconds - baseline[name]) / PODS:7.3f}", flush=True)
+        print(f"  {name:<60}{(milliseconds - baseline[name]) / PODS:7.3f}")
     return cost
 
 
@@ -95,12 +95,17 @@ def measure(checkout):
         side.start()
         side.load_image()
         deploy(cluster, "one", 1, script, PROBED)
-        baseline = cpu_ms_per_second(cluster, script, 1, BASELINE_SECONDS)
-        print(f"the cluster with one pod: {baseline.total():.1f} ms of CPU time per second", flush=True)
         deploy(cluster, "many", PODS, script, {})
-        cost = report("a pod without probes", cpu_ms_per_second(cluster, script, 1 + PODS), baseline)
+        plain = cpu_ms_per_second(cluster, script, 1 + PODS)
         deploy(cluster, "many", PODS, script, PROBED)
-        report("a pod with a probe", cpu_ms_per_second(cluster, script, 1 + PODS), baseline)
+        probed = cpu_ms_per_second(cluster, script, 1 + PODS)
+        side.remove("many")
+        cluster.wait(lambda: len(cluster.get("pods")["items"]) == 1, 180)
+        # Last, because a new cluster still has work to do that would make the pods look cheaper.
+        baseline = cpu_ms_per_second(cluster, script, 1, BASELINE_SECONDS)
+    print(f"the cluster with one pod: {baseline.total():.1f} ms of CPU time per second")
+    cost = report("a pod without probes", plain, baseline)
+    report("a pod with a probe", probed, baseline)
     return cost
 
 

@@ -11,5 +11,5 @@ workloads, and `describe/` and `logs/` are the larger parts of those two command
 A new command also needs a line in `command_table.py`. `windlass --help` reads that table and imports no command, which
 keeps it fast. A command that changes something sets `finishes` there, so that a lost terminal does not stop it halfway.
 
-Other plugins import only `public.py`.
+Other plugins import only `public.py` and `draining.py`.
 """

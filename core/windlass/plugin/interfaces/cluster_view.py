@@ -331,13 +331,23 @@ class Simulation(Protocol):
         ...
 
     def trial(self) -> AbstractContextManager[None]:
-        """Return a context at whose end every `add` and `remove` in it is undone. Trials may be nested."""
+        """Return a context at whose end every `add`, `add_node` and `remove` in it is undone. Trials may be nested."""
         ...
 
-    def place(self, pods: Sequence[PodInfo], at_most: Mapping[str, int] | None = None) -> list[Placement] | str:
+    def place(
+        self, pods: Sequence[PodInfo], at_most: Mapping[str, int] | None = None, *, skips_gates: bool = False
+    ) -> list[Placement] | str:
         """Return where the scheduler would put these pods, one after the other, or why one does not fit.
 
-        `at_most` limits how many of them the named nodes may get.
+        `at_most` limits how many of them the named nodes may get. With `skips_gates`, no plugin's `pre_enqueue` is
+        called, so the result also covers pods that a Queue holds back.
+        """
+        ...
+
+    def add_node(self, node: Mapping[str, Any]) -> None:
+        """In a trial, add a Node that need not exist. Raises ValueError if a node has its name.
+
+        The scheduler reads its labels, its `spec` and its `status.allocatable`, which must include `pods`.
         """
         ...
 

@@ -8,7 +8,7 @@ from itertools import compress
 
 from windlass import ObjView
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
-from windlass.plugin.interfaces.scheduler import Code
+from windlass.plugin.interfaces.scheduler import SUCCESS, Code
 from windlass_scheduler.framework.batch import BatchPlanner
 from windlass_scheduler.framework.cache.columns import PODS_RESOURCE, NodeTable
 from windlass_scheduler.framework.cache.podinfo import PodParser, scheduler_name_of
@@ -103,7 +103,9 @@ class TableSimulation:
         finally:
             self._trials.pop().close()
 
-    def place(self, pods: Sequence[PodInfo], at_most: Mapping[str, int] | None = None) -> list[Placement] | str:
+    def place(
+        self, pods: Sequence[PodInfo], at_most: Mapping[str, int] | None = None, *, skips_gates: bool = False
+    ) -> list[Placement] | str:
         """See `Simulation`."""
         placements: list[Placement] = []
         planners: dict[Framework, BatchPlanner] = {}
@@ -113,7 +115,7 @@ class TableSimulation:
                 self._hide_if_full(node_name, left)
             for pod in pods:
                 framework = self._profiles.of(pod).framework
-                status = framework.pre_enqueue(pod, self._own_gate)
+                status = SUCCESS if skips_gates else framework.pre_enqueue(pod, self._own_gate)
                 if status.code is not Code.SUCCESS:
                     return status.message
                 if framework not in planners:
@@ -144,6 +146,14 @@ class TableSimulation:
         if self._table.has_node(placement.node_name):
             self._trials[-1].callback(self._table.remove_pod, placement.pod.uid)
             self._table.assume(placement.pod, self._table.rows[placement.node_name])
+
+    def add_node(self, node: ObjView) -> None:
+        """See `Simulation`."""
+        name = node["metadata"]["name"]
+        if name in self._table.rows:
+            raise ValueError(f'the scheduler already has a node named "{name}"')
+        self._trials[-1].callback(self._table.remove_node, name)
+        self._table.set_node(node)
 
     def remove(self, uid: str) -> None:
         """See `Simulation`."""

@@ -15,6 +15,7 @@ import threading
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
 from contextlib import closing, nullcontext, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -25,7 +26,7 @@ from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjView
 from windlass.client.client import Client
 from windlass.client.kubeconfig import load_kubeconfig
-from windlass.errors import WindlassError
+from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import seldom_collecting
 from windlass.serving.open_files import PORTABLE_OPEN_FILES, raise_open_files_limit
 from windlass.testing.cluster import objects, pods, timeouts
@@ -34,7 +35,8 @@ from windlass.testing.cluster.effects import show_warnings
 from windlass.testing.cluster.faults import ApiFaults
 from windlass.testing.cluster.identities import HOST, Identities
 from windlass.testing.cluster.idle import SkippingClock
-from windlass.testing.cluster.options import ClusterOptions
+from windlass.testing.cluster.nodes import NodeOptions, as_node_options
+from windlass.testing.cluster.options import ClusterOptions, nodes_of
 from windlass.testing.cluster.parts import ClusterParts
 from windlass.testing.cluster.serving import listening_socket
 from windlass.testing.cluster.webhooks import WebhookEndpoint, Webhooks
@@ -372,8 +374,24 @@ class InProcessCluster:
             raise WindlassError("this cluster uses the system clock: pass ClusterOptions(virtual_clock=True)")
         self.run(lambda _client: clock.advance(seconds))
 
+    def add_node(self, node: NodeOptions | Mapping[str, Any]) -> None:
+        """Start a node, as if a machine had booted. It needs a `name` that no node has had. Raises ConfigError.
+
+        This does not wait until the Node is Ready, so a fake provider of machines can call it from its thread.
+        """
+        parts = self._running()
+        if isinstance(parts, ChildCluster):
+            raise needs_own_process("add_node")
+        if not as_node_options(node).name:
+            raise ConfigError('add_node needs a name, as in add_node({"name": "node2"})')
+        (complete,) = nodes_of(replace(self.options, nodes=[node]))
+        self.run(lambda _client: parts.add_node(complete))
+
     def stop_node(self, name: str) -> None:
-        """Stop a node's agent for good, as if its machine had failed. Raises WindlassError for an unknown node."""
+        """Stop a node's agent for good, as if its machine had failed. Raises WindlassError for an unknown node.
+
+        Its Node stays until you delete it.
+        """
         parts = self._running()
         if isinstance(parts, ChildCluster):
             raise needs_own_process("stop_node")

@@ -22,7 +22,7 @@ class ClusterOptions:
     - `config`: configuration sections by name, as in `[plugins.config.NAME]`.
     - `labels`: node labels, by node name.
     - `out_of_process`: run the cluster in a child process. Its plugins must be importable there, and `virtual_clock`,
-      `faults`, `stop_node` and `fail_runtime` are not available.
+      `faults`, `add_node`, `stop_node` and `fail_runtime` are not available.
     - `complete_jobs`: the containers of Jobs, and of Helm's hook and test pods, succeed at once. Otherwise they run
       until they are stopped. The annotations `run-seconds` and `exit-code` still apply.
     - `built_in`, `blocked`, `disabled`: as in `[plugins]`. A cluster with nodes always loads the hollow runtime.

@@ -159,6 +159,7 @@ class ClusterParts:
         self._agents: dict[str, Any] = {}
         self._reports: list[Part] = []
         self._node_stops = {name: asyncio.Event() for name in options.node_names}
+        self._later_nodes: asyncio.Queue[list[Part]] = asyncio.Queue()
 
     def _client_of(self, user: str, group: str) -> Client:
         transport = InProcessTransport(self._app, user=user, groups=(group,))
@@ -175,6 +176,24 @@ class ClusterParts:
         if name not in self._node_stops:
             raise WindlassError(f"the cluster has no node {name!r}; its nodes are {', '.join(self._node_stops)}")
         self._node_stops[name].set()
+
+    async def add_node(self, node: NodeOptions) -> None:
+        """Start an agent, which registers its Node. Raises ConfigError."""
+        check_nodes([*self._nodes, node])
+        _agent_builder()
+        self._nodes.append(node)
+        self._node_stops[node.name] = asyncio.Event()
+        if node.labels or node.taints:  # a node may not set its own reserved labels
+            metadata = {"name": node.name, "labels": dict(node.labels)}
+            await self.client.create(NODES, {"metadata": metadata, "spec": {"taints": taints_of(node)}})
+        parts = self._agent(node)
+        self._later_nodes.put_nowait([*parts, partial(self._run_agent, node.name, self._reports.pop())])
+
+    async def _run_later_nodes(self) -> None:
+        async with asyncio.TaskGroup() as group:
+            while True:
+                for part in await self._later_nodes.get():
+                    group.create_task(part())
 
     async def _run_agent(self, name: str, run: Part) -> None:
         await first(run(), self._node_stops[name].wait())
@@ -247,6 +266,7 @@ class ClusterParts:
                 tasks = [group.create_task(part()) for part in parts]
                 await self._wait_nodes()
                 tasks += [group.create_task(report()) for report in self._reports]
+                tasks.append(group.create_task(self._run_later_nodes()))
                 ready()
                 await stop.wait()
                 for task in tasks:

@@ -2,6 +2,7 @@
 
 from windlass import CommandRegistration
 
+JOIN_TOKENS_PATH = "/cluster.windlass.dev/join-tokens"
 PORTABLE = frozenset({"token", "config", "images"})
 """The commands that do not need a cluster on this machine."""
 FINISHING: dict[str, bool | tuple[str, ...]] = {

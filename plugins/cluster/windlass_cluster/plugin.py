@@ -7,7 +7,7 @@ from typing import Any
 from windlass import CommandRegistration, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
-from windlass_cluster.command_table import COMMANDS
+from windlass_cluster.command_table import COMMANDS, JOIN_TOKENS_PATH
 
 windlass_hookspec_versions = (1,)
 
@@ -28,6 +28,31 @@ def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
     description = "keeps the API's addresses in this machine's certificate and kubeconfig"
     kinds = ("kinds/Service", "kinds/Endpoints", "kinds/EndpointSlice", "kinds/Node")
     return [ServerRegistration("api-address", _build_api_address, description, requires=kinds)]
+
+
+class JoinTokensRoute:
+    """The Falcon resource behind `windlass_cluster.join_tokens`. No built-in role but `cluster-admin` may call it."""
+
+    def __init__(self, server: object) -> None:
+        self._server = server
+
+    async def on_post(self, req: Any, resp: Any) -> None:
+        """Create a token. The first request imports the code, in a thread."""
+        import asyncio  # noqa: PLC0415 - commands that load the plugins do not need it
+
+        create = await asyncio.to_thread(resolve_name, "windlass_cluster.joining.requests:create_token")
+        resp.media = await create(self._server, req.context.client, await req.get_media())
+        resp.cache_control = ["no-store"]
+
+
+@hookimpl
+def register_routes() -> Sequence[ServerRegistration[Any]]:
+    """Register the route that creates join tokens."""
+
+    def build(server: object) -> dict[str, object]:
+        return {JOIN_TOKENS_PATH: JoinTokensRoute(server)}
+
+    return [ServerRegistration("join-tokens", build, "creates tokens with which machines join")]
 
 
 @hookimpl

@@ -8,11 +8,7 @@ from typing import Any, TypeVar
 import click
 
 from windlass.apis.resources import SECRETS
-from windlass.auth.pki import certificate_key_hash
-from windlass.certificates import is_rotating
 from windlass.cli.connection import connect
-from windlass.cli.local.api_access import ApiAccess
-from windlass.cli.local.cluster import SERVICE_CIDRS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client
@@ -27,9 +23,8 @@ from windlass_auth.authenticators.bootstrap_tokens import (
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.options import Duration
 from windlass_cluster.commands.token_env import env
-from windlass_cluster.hosts.addresses import CLUSTER_CIDR
 from windlass_cluster.joining import control_plane_keys, prepared
-from windlass_cluster.joining.tokens import Invitations, Token, check_joins_are_served, check_reachable
+from windlass_cluster.joining.tokens import Token, check_can_invite, invite
 
 T = TypeVar("T")
 
@@ -65,25 +60,13 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
     cluster = Cluster.load(data_dir)
     if cluster is None or cluster.joined:
         raise ConfigError(f"no cluster was started from {data_dir.root}; start one with `windlass up`")
-    if is_rotating(data_dir.pki):
-        raise ConfigError("no machine can join while the CA is being replaced; run `windlass rotate-ca finish` first")
-    if control_plane:
-        control_plane_keys.check_shareable(cluster)
-    check_reachable(cluster)
     key = control_plane_keys.new_key() if control_plane else ""
     new = Token(new_token(), ttl, description, key)
-    invitations = Invitations(cluster, data_dir)
-
-    async def work(client: Client) -> None:
-        await check_joins_are_served(client)
-        await invitations.store(client, new)
-        await invitations.publish(client)
-
-    with_admin_client(data_dir, work)
-    options = f" --control-plane --certificate-key {key}" if control_plane else ""
-    # A control plane never depends on the shared address, which it may be the one to announce.
-    shared_address = "" if control_plane else ApiAccess.load(data_dir).address
-    click.echo(join_command(cluster, new.value, (data_dir.pki / "ca.crt").read_bytes(), shared_address) + options)
+    check_can_invite(new, cluster, data_dir)  # also while the cluster is down
+    program, verb, server, *options = with_admin_client(data_dir, lambda client: invite(client, new, cluster, data_dir))
+    if control_plane:
+        options += ["--control-plane", "--certificate-key", key]
+    click.echo(" ".join([program, verb, server, "--token", new.value, *options]))
 
 
 @token.command()
@@ -104,16 +87,6 @@ def prepare(directory: Path, *, control_plane: bool) -> None:
     if control_plane:
         names = f"{prepared.CONTROL_PLANES}, {prepared.CERTIFICATE_KEY} and {prepared.CA_HASH}"
         click.echo(f"For further control planes: {names}")
-
-
-def join_command(cluster: Cluster, secret_token: str, authority: bytes, shared_address: str = "") -> str:
-    """Return the command to run on the joining machine."""
-    is_default = cluster.cluster_cidrs == (CLUSTER_CIDR,)  # as on a control plane that has joined
-    ranges = "".join(f" --cluster-cidr {cidr}" for cidr in cluster.cluster_cidrs if not is_default)
-    if cluster.service_cidrs != SERVICE_CIDRS:
-        ranges += "".join(f" --service-cidr {cidr}" for cidr in cluster.service_cidrs)
-    server = cluster.server_at(shared_address)
-    return f"windlass join {server} --token {secret_token} --ca-cert-hash {certificate_key_hash(authority)}{ranges}"
 
 
 @token.command("list")

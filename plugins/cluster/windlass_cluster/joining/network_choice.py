@@ -46,12 +46,12 @@ class ClusterNetwork:
     sections: Sections = field(default_factory=dict)
 
 
-def describe_network(cluster: Cluster, data_dir: DataDir) -> ClusterNetwork:
+def describe_network(cluster: Cluster, data_dir: DataDir, plugins: PluginManager | None = None) -> ClusterNetwork:
     """Return the cluster's driver, what to install to get it, and its settings."""
     source = ""
     sections = {}
     if cluster.network != NONE:
-        plugins = load_checked_plugins(recall_plugins(data_dir))
+        plugins = plugins or load_checked_plugins(recall_plugins(data_dir))
         with silenced():
             owned = plugins.drivers(hookspecs.register_network_drivers).get(cluster.network)
         if owned is not None:

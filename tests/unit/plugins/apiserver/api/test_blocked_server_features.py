@@ -13,7 +13,7 @@ from windlass.commands import Scope
 from windlass.errors import ConfigError, NotFoundError, UnauthorizedError, WindlassError
 from windlass.serving.links import LINK
 from windlass_cli.commands import top
-from windlass_cluster.commands import token
+from windlass_cluster.joining import tokens
 
 WINDLASS, FLOW_CONTROL = "/apis/windlass.dev/v1", "/apis/flowcontrol.apiserver.k8s.io/v1"
 
@@ -39,7 +39,7 @@ async def test_the_server_works_without_the_optional_resources_and_clients_name_
         with pytest.raises(NotFoundError, match="windlass-api-manifests"):
             await apply_manifests(Client(server.transport), "kind: Namespace")
         with pytest.raises(ConfigError, match="windlass-api-joins"):
-            await token.check_joins_are_served(Client(server.transport))
+            await tokens.check_joins_are_served(Client(server.transport))
 
 
 @pytest.mark.parametrize(

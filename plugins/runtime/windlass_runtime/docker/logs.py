@@ -5,15 +5,21 @@ its `tail` parameter counts entries, as the kubelet's does.
 
 When Docker rotates a log that it is following, it can skip whole files, or send one again. A read that does not follow
 is correct. So after a rotation, such a read catches up, and a new stream follows from there.
+
+A whole log that is not followed comes from its files if possible, through `json_log.py`.
 """
 
+import asyncio
 import os
 import struct
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import aclosing, suppress
 from datetime import datetime
+from pathlib import Path
 
+from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import LogLine
+from windlass_runtime.docker import json_log
 from windlass_runtime.docker.engine import DockerEngine
 from windlass_runtime.log_lines import MAX_LINE_BYTES, LineJoiner
 
@@ -100,11 +106,13 @@ class ContainerLog:
             params["since"] = f"{since:.9f}"
         latest: dict[str, str] = {}
         is_following = follow
+        is_whole = not follow and tail < 0 and since <= 0
         while True:
             joiner = LineJoiner()
             known = dict(latest)
             inode = self._inode()
-            async with aclosing(self._entries(params | {"follow": str(int(is_following))})) as batches:
+            source = self._all_entries() if is_whole else self._entries(params | {"follow": str(int(is_following))})
+            async with aclosing(source) as batches:
                 async for entries in batches:
                     if is_following and self._inode() != inode:
                         break
@@ -126,6 +134,22 @@ class ContainerLog:
         with suppress(OSError):
             return os.stat(self._file).st_ino  # noqa: PTH116 - '' must not mean the working directory
         return 0
+
+    async def _all_entries(self) -> AsyncGenerator[list[LogLine]]:
+        files = await asyncio.to_thread(json_log.open_files, Path(self._file)) if self._file else []
+        if not files:
+            async with aclosing(self._entries({"tail": "all", "follow": "0"})) as received:
+                async for entries in received:
+                    yield entries
+            return
+        batches = json_log.read_entries(files)
+        try:
+            while (batch := await asyncio.to_thread(next, batches, None)) is not None:
+                yield batch
+        except OSError as error:
+            raise RuntimeDriverError(f"cannot read {self._file}: {error}") from error
+        finally:
+            json_log.close_files(files)
 
     async def _entries(self, params: Mapping[str, str]) -> AsyncGenerator[list[LogLine]]:
         parser = TerminalParser() if self._tty else FrameParser()

@@ -35,7 +35,7 @@ def test_the_names_are_public(hook, names):
 
 def sources_of(example):
     """Return the code of a template, a guide's section, a file or a folder."""
-    if template := re.fullmatch(r"`plugins new --type (\w+)`", example):
+    if template := re.fullmatch(r"`plugins new --type ([\w-]+)`", example):
         return [(ROOT / "core/windlass/cli/templates" / template[1] / "plugin.py.tmpl").read_text(encoding="utf-8")]
     if guide := re.fullmatch(r"\[.*\]\((.*)#(.*)\)", example):
         sections = re.split(r"\n###? ", (ROOT / "docs/extend" / guide[1]).read_text(encoding="utf-8"))

@@ -6,6 +6,7 @@ import subprocess
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from importlib.util import find_spec
 from pathlib import Path
 from string import Template
 
@@ -32,12 +33,16 @@ SUMMARIES = {
     "store": "A Windlass store in a SQL database",
     "authenticator": "A Windlass authenticator for API keys that are kept in Secrets",
     "authorizer": "A Windlass authorizer that lets a team read the namespaces that it owns",
+    "dns-provider": "A provider of DNS records and wildcard certificates for Windlass",
+    "machine-provider": "A provider of machines for Windlass's pools",
 }
+EXTENSIONS = {"dns-provider": "dns", "machine-provider": "pools"}
+"""The extension whose hook a type implements. It is not installed with Windlass, and no package index has it."""
 NO_LICENSE = "none"
 LICENSES = ("Apache-2.0", "MIT", "BSD-3-Clause", NO_LICENSE)
 WORKFLOW = ".github/workflows/package.yml"
-PLACES = {"package.yml": WORKFLOW, "gitignore": ".gitignore"}
-"""Where templates go whose own names must not be hidden, because a wheel would leave them out."""
+PLACES = {"package.yml": WORKFLOW, "gitignore": ".gitignore", "conftest.py": "tests/conftest.py"}
+"""The paths that do not follow from a template's name. Windlass's wheel would leave out a hidden template."""
 
 PYTEST = "python -m pytest -rs"
 PYTEST_AS_ROOT = 'sudo "$(command -v python)" -m pytest -rs  # without root, the conformance suite is skipped'
@@ -61,6 +66,17 @@ def git_user_name(directory: Path) -> str:
     return done.stdout.decode(errors="replace").strip()
 
 
+def missing_extension_hint(kind: str) -> str:
+    """Return how to install the extension that a type needs, or '' if nothing is missing."""
+    extension = EXTENSIONS.get(kind)
+    if extension is None or find_spec(f"windlass_{extension}") is not None:
+        return ""
+    return (
+        f"this project needs the extension windlass-{extension}, which is not installed. It is in Windlass's "
+        f"repository: run `windlass plugins install WINDLASS_CLONE/plugins/addons/{extension}` first"
+    )
+
+
 @dataclass(frozen=True, slots=True)
 class Scaffold:
     """A plugin to generate. Raises PluginError for an invalid name, author or repository."""
@@ -79,6 +95,8 @@ class Scaffold:
             )
         if self.name.startswith("windlass-"):
             raise PluginError(f"{self.name!r}: omit the prefix `windlass-`; it is added to the distribution's name")
+        if self.name == EXTENSIONS.get(self.kind):
+            raise PluginError(f"{self.name!r} is the extension that this plugin needs; name it after your vendor")
         if CONTROL_CHARACTER.search(self.author):
             raise PluginError(f"the author {self.author!r} has a control character; pass a name with --author")
         if self.repository and REPOSITORY.fullmatch(self.repository) is None:
@@ -94,8 +112,7 @@ class Scaffold:
         return [_write(target / path, text) for path, text in self._files().items()]
 
     def _files(self) -> dict[str, str]:
-        words = self._names() | self._ownership_words() | self._workflow_words()
-        words["usage"] = _fill(TEMPLATES / "usage" / f"settings{SUFFIX}", words)
+        words = self._names() | self._usage_words() | self._ownership_words() | self._workflow_words()
         package = words["package"]
         files = {f"{package}/__init__.py": ""}
         for template in (*TEMPLATES.glob(f"*{SUFFIX}"), *(TEMPLATES / self.kind).glob(f"*{SUFFIX}")):
@@ -112,6 +129,15 @@ class Scaffold:
             "class": "".join(part.capitalize() for part in self.name.split("-")),
             "summary": SUMMARIES[self.kind],
             "version": __version__,
+        }
+
+    def _usage_words(self) -> dict[str, str]:
+        parts = TEMPLATES / "usage"
+        if self.kind not in EXTENSIONS:
+            return {"prerequisite": "", "usage": _fill(parts / f"settings{SUFFIX}", self._names())}
+        return {
+            "prerequisite": _fill(parts / f"prerequisite{SUFFIX}", {"extension": EXTENSIONS[self.kind]}),
+            "usage": _fill(parts / f"{self.kind}{SUFFIX}", self._names()),
         }
 
     def _ownership_words(self) -> dict[str, str]:
@@ -131,21 +157,26 @@ class Scaffold:
 
     def _workflow_words(self) -> dict[str, str]:
         test_commands = TEST_COMMANDS.get(self.kind, (PYTEST,))
+        sources = ['"$clone"']
+        if self.kind in EXTENSIONS:
+            sources.append(f'"$clone/plugins/addons/{EXTENSIONS[self.kind]}"')
         return {
             "repository": json.dumps(self.repository),
             "commit": json.dumps(commit() or "HEAD"),
-            "sources": '"$clone"',
+            "sources": " ".join(sources),
             "test_commands": f"\n{STEP_INDENT}".join(test_commands),
         }
 
 
 def _place(name: str, package: str) -> str:
     """Return a template's path in the project."""
+    if name in PLACES:
+        return PLACES[name]
     if name.startswith("test_"):
         return f"tests/{name}"
     if name.endswith(".py"):
         return f"{package}/{name}"
-    return PLACES.get(name, name)
+    return name
 
 
 def _fill(template: Path, words: dict[str, str]) -> str:

@@ -28,7 +28,7 @@ from windlass.cli.machine_checks import (
 from windlass.cli.machine_plugins import MachinePlugins, describe_unread
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
-from windlass.cli.scaffold import LICENSES, SUMMARIES, WORKFLOW, Scaffold, git_user_name
+from windlass.cli.scaffold import LICENSES, SUMMARIES, WORKFLOW, Scaffold, git_user_name, missing_extension_hint
 from windlass.cli.uninstalling import distribution_of, find_dependents, find_leftovers, find_obstacles
 from windlass.config import load_config
 from windlass.config.interpreter import OWN_PYTHON
@@ -355,6 +355,8 @@ def new(kind: str, directory: Path, author: str | None, license_name: str, repos
         click.echo(path)
     if not repository:
         click.echo(f"note: before you push, set WINDLASS_REPOSITORY in {directory / name / WORKFLOW}", err=True)
+    if hint := missing_extension_hint(kind):
+        click.echo(f"warning: {hint}", err=True)
     if is_core_alone() and kind != "store":
         click.echo(f"warning: {needs_full_install(f'a project of type {kind}')}", err=True)
     project = shlex.quote(str(directory / name))

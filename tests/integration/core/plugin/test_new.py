@@ -1,10 +1,13 @@
 """`windlass plugins new`: what it makes installs, loads, and passes its own tests, for every type."""
 
 import re
+import subprocess
+import sys
 
 import pytest
 
-from windlass.cli.scaffold import SUMMARIES, Scaffold
+from tests.support.addons import build_wheel
+from windlass.cli.scaffold import EXTENSIONS, SUMMARIES, Scaffold
 from windlass.errors import PluginError
 
 
@@ -20,6 +23,7 @@ def test_every_type_installs_loads_and_passes_its_tests(environment, build_wheel
         path = made[0] / f"windlass_my_{first}" / name
         path.parent.mkdir()
         path.touch()
+    environment.install(*(build_wheel(extension, tmp_path) for extension in EXTENSIONS.values()))
     told = environment.run("windlass", "plugins", "install", "--no-deps", *build_wheels(*made), cwd=tmp_path).stdout
     assert "nothing wrong" in told
     (package,) = environment.root.glob(f"lib/*/site-packages/windlass_my_{first}")
@@ -29,6 +33,16 @@ def test_every_type_installs_loads_and_passes_its_tests(environment, build_wheel
     for line in ("scheduler_plugins/MyScheduler", "runtimes/my-runtime", "network_drivers/my-network"):
         assert line in listed
     assert "failed" not in environment.test(*made)
+
+
+@pytest.mark.long
+def test_a_providers_tests_say_how_to_install_the_missing_extension(tmp_path):
+    Scaffold("machine-provider", "mine").write(tmp_path)
+    without_extension = "import sys, pytest; sys.modules['windlass_pools'] = None; sys.exit(pytest.main())"
+    command = [sys.executable, "-c", without_extension]
+    done = subprocess.run(command, cwd=tmp_path / "mine", capture_output=True, text=True, check=False)
+    assert done.returncode == pytest.ExitCode.USAGE_ERROR
+    assert "windlass plugins install WINDLASS_CLONE/plugins/addons/pools" in done.stderr
 
 
 @pytest.mark.parametrize("kind", sorted(SUMMARIES.keys() - {"admission", "controller", "operator"}))

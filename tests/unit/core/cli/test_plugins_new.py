@@ -1,6 +1,7 @@
 """`windlass plugins new`: the next step that it prints, and a project's author, license and workflow."""
 
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -10,7 +11,9 @@ import pytest
 import yaml
 
 from tests.support.command_line import run_windlass
-from windlass.cli.scaffold import SUMMARIES, WORKFLOW, Scaffold
+from tests.support.repository import ROOT
+from windlass.cli.scaffold import EXTENSIONS, SUMMARIES, WORKFLOW, Scaffold
+from windlass.errors import PluginError
 
 
 def test_the_next_step_needs_only_windlass_on_the_path(tmp_path):
@@ -142,3 +145,26 @@ def test_only_a_tested_release_is_published(project, kind):
     jobs = workflow(project)["jobs"]
     assert [name for name, job in jobs.items() if "id-token" in job.get("permissions", ())] == ["publish"]
     assert (jobs["publish"]["if"], jobs["publish"]["needs"]) == ("github.event_name == 'release'", ["test", "build"])
+
+
+@pytest.mark.parametrize(("kind", "extension"), EXTENSIONS.items())
+def test_a_provider_without_its_extension_gets_the_command_that_installs_it(new, monkeypatch, kind, extension):
+    monkeypatch.setitem(sys.modules, f"windlass_{extension}", None)
+    assert f"`windlass plugins install WINDLASS_CLONE/plugins/addons/{extension}`" in new(kind=kind).output
+
+
+def test_an_installed_extension_gets_no_warning(new):
+    assert "warning" not in new(kind="machine-provider").output
+
+
+@pytest.mark.parametrize("kind", EXTENSIONS)
+def test_the_workflow_installs_the_extension_from_the_clone(new, project, kind):
+    new(kind=kind)
+    (folder,) = re.findall(r'"\$clone/(plugins/.*)"', (project / WORKFLOW).read_text())
+    assert (ROOT / folder / "pyproject.toml").exists()
+    assert metadata(project)["dependencies"] == []
+
+
+def test_a_provider_cannot_take_its_extensions_name():
+    with pytest.raises(PluginError, match="name it after your vendor"):
+        Scaffold("machine-provider", "pools")

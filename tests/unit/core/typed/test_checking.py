@@ -127,7 +127,7 @@ def test_every_template_and_typed_example_passes(mypy, plugin, tmp_path):
     packages = [plugin.parent, *(ROOT / "examples/plugins" / example for example in TYPED_EXAMPLES)]
     for kind in SUMMARIES:
         Scaffold(kind, f"my-{kind}").write(tmp_path)
-        packages.append(tmp_path / f"my-{kind}/windlass_my_{kind}")
+        packages.append(tmp_path / f"my-{kind}/windlass_my_{kind.replace('-', '_')}")
     assert mypy(*packages) == []
 
 

@@ -78,8 +78,10 @@ nav:
       - extend/api_server.md
       - extend/drivers.md
       - extend/runtimes.md
+      - extend/machine_providers.md
       - extend/restores.md
       - extend/testing.md
+      - extend/publishing.md
       - extend/comparing_policies.md
       - extend/framework.md
       - extend/limits.md
@@ -89,6 +91,8 @@ nav:
       - reference/configuration.md
       - reference/metrics.md
       - reference/compose_keys.md
+      - reference/extensions.md
+      - reference/machine_providers.md
       - reference/api.md
       - reference/plugin_hooks.md
       - reference/plugin_types.md

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from tests.support.manual import Shell
+from tests.support.repository import ROOT
 
 pytestmark = pytest.mark.long
 
@@ -38,6 +39,16 @@ def test_a_volume_driver(shell):
 @pytest.mark.busybox
 def test_a_runtime(shell):
     shell.follow_example("extend/runtimes.md")
+
+
+def test_a_machine_provider(shell):
+    extensions = str(ROOT / "tests/extensions")
+    shell.environment["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), extensions]))
+    shell.follow_example("extend/machine_providers.md")
+
+
+def test_a_project_to_publish(shell):
+    shell.follow_example("extend/publishing.md")
 
 
 def test_comparing_policies(shell):

@@ -2,7 +2,7 @@
 
 from windlass.apimachinery.meta import annotations_of as annotations
 from windlass.apimachinery.names import OUT_OF_SERVICE
-from windlass_kinds.core.v1.volumes.access_modes import BETA_CLASS, storage_class_of
+from windlass_kinds.core.v1.volumes.access_modes import BETA_CLASS, requested_storage, storage_class_of
 from windlass_kinds.core.v1.volumes.annotations import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
@@ -12,7 +12,6 @@ from windlass_kinds.core.v1.volumes.annotations import (
     SELECTED_NODE,
     STORAGE_PROVISIONER,
 )
-from windlass_kinds.core.v1.volumes.persistent_volume_claim_validation import requested_storage
 from windlass_kinds.core.v1.volumes.unsent_writes import (
     ABANDONED,
     SET_ASIDE,

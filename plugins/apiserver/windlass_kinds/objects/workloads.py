@@ -1,5 +1,8 @@
 """Public rules of pod templates, HorizontalPodAutoscalers, CronJobs and PodDisruptionBudgets."""
 
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
 from windlass.apis.rollout_gates import (
     ADMITTED,
     ADMITTED_PODS,
@@ -13,7 +16,9 @@ from windlass_kinds.rules.autoscaling import FASTEST as DEFAULT_SCALING_BEHAVIOR
 from windlass_kinds.rules.autoscaling import SOURCES as METRIC_SOURCE_FIELDS
 from windlass_kinds.rules.disruption_budgets import DISRUPTION_ALLOWED, SYNC_FAILED, covers, disruption_condition
 from windlass_kinds.rules.pod_records import pod_record, recorded_pods
-from windlass_kinds.rules.pod_templates import comparable_template
+
+if TYPE_CHECKING:
+    from windlass_kinds.rules.pod_templates import comparable_template
 
 __all__ = [
     "ADMITTED",
@@ -34,3 +39,11 @@ __all__ = [
     "pod_record",
     "recorded_pods",
 ]
+
+if not TYPE_CHECKING:  # mypy would accept any name
+
+    def __getattr__(name: str) -> Any:
+        """Import `comparable_template` on first use. It needs the pod's schema, which commands would otherwise load."""
+        if name != "comparable_template":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return import_module("windlass_kinds.rules.pod_templates").comparable_template

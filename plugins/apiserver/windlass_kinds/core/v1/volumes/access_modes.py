@@ -23,6 +23,12 @@ def short_modes(modes: Iterable[str] | None) -> str:
     return ",".join(short for mode, short in SHORT_MODES.items() if mode in given)
 
 
+def requested_storage(spec: Mapping[str, Any]) -> str | None:
+    """Return the requested size."""
+    size = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
+    return None if size is None else str(size)
+
+
 def storage_class_of(obj: Mapping[str, Any]) -> str:
     """Return the class of a volume or claim; empty when it has none."""
     annotations = annotations_of(obj)

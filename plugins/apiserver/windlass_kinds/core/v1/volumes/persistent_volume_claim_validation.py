@@ -11,6 +11,7 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.volumes.access_modes import (
     ATTRIBUTES,
     BETA_CLASS,
+    requested_storage,
     validate_class_name,
     validate_modes,
     validate_positive,
@@ -51,12 +52,6 @@ def validate_claim_spec(spec: Spec, path: str) -> list[FieldError]:
                 invalid(f"{path}.dataSource", spec["dataSource"], "may not be set with dataSourceRef.namespace")
             )
     return found
-
-
-def requested_storage(spec: Spec) -> str | None:
-    """Return the requested size."""
-    size = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
-    return None if size is None else str(size)
 
 
 def _identity(source: Spec | None) -> tuple[str, str, str] | None:

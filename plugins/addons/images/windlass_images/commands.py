@@ -111,9 +111,9 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
     reference = reference_for(name or default_name(own_names[0]), namespace, connection)
     if reference.digest:
         raise ConfigError(f"{reference} has a digest, which only the push can determine; add NAME:TAG to the command")
-    architectures = set(connection.run(node_architectures))
+    architectures = set(connection.run_light(node_architectures))
     images = [image] if machine else _for_architectures(source, image, own_names, architectures)
-    pushed = connection.run(lambda client: push_platforms(client, reference, images))
+    pushed = connection.run_light(lambda client: push_platforms(client, reference, images))
     blobs = {blob for image in images for blob in image.blobs}
     size = sum(len(image.manifest) for image in images) + sum(blob.size for blob in blobs)
     click.echo(f"pushed {reference}: sent {pushed.sent_bytes / 1e6:.2f} of {size / 1e6:.2f} MB", err=True)
@@ -125,7 +125,7 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
 
 def _push_imported(connection: Connection, archive: Path) -> None:
     try:
-        connection.run(lambda client: store_archive(client, archive, partial(click.echo, err=True)))
+        connection.run_light(lambda client: store_archive(client, archive, partial(click.echo, err=True)))
     except OSError as error:
         raise ConfigError(f"cannot copy {archive}: {error}") from error
 
@@ -142,7 +142,7 @@ def delete(connection: Connection, names: Sequence[str], namespace: str, *, forc
         if namespace:
             raise click.UsageError("--imported cannot be combined with --namespace")
         for name in names:
-            for problem in connection.run(partial(delete_import, name=name, force=force)):
+            for problem in connection.run_light(partial(delete_import, name=name, force=force)):
                 click.echo(f"warning: {problem}; the node deletes the image when it is back", err=True)
             click.echo(f"deleted {name}")
         return
@@ -154,4 +154,4 @@ def delete(connection: Connection, names: Sequence[str], namespace: str, *, forc
             await send(client.transport, HttpRequest("DELETE", path, [("force", "true")] if force else []))
             click.echo(f"deleted {reference}")
 
-    connection.run(delete_all)
+    connection.run_light(delete_all)

@@ -106,7 +106,7 @@ def login(connection: Connection, ttl: float, namespace: str) -> None:
     namespace = reference_for("any", namespace, connection).namespace
     host = urlsplit(kubeconfig.server).netloc
     plugin = kubeconfig.options.plugin
-    issued = connection.run(lambda client: _issue_token(client, namespace, int(ttl)))
+    issued = connection.run_light(lambda client: _issue_token(client, namespace, int(ttl)))
     token = issued or (plugin.credential().token if plugin else kubeconfig.token)
     advice = f"an administrator of the namespace must run `windlass images login -n {namespace}` once"
     if not token:

@@ -4,7 +4,7 @@ import asyncio
 from typing import IO
 
 from windlass.errors import WindlassError
-from windlass_images.building.bases import DOCKER_PREFIX, Bases, is_in_docker
+from windlass_images.building.bases import DOCKER_PREFIX, Bases, id_in_docker
 from windlass_images.building.cache import Cache, default_directory
 from windlass_images.image import Image, write_archive
 from windlass_oci import platforms
@@ -17,7 +17,7 @@ def save_image(name: str, machine: str, file: IO[bytes]) -> str:
     `docker login`. Raises WindlassError and OSError.
     """
     bases = Bases(Cache(default_directory()), None, lambda _: None)
-    source = DOCKER_PREFIX + name if is_in_docker(name, machine) else name
+    source = DOCKER_PREFIX + name if id_in_docker(name, machine) else name
     config, *layers = asyncio.run(bases.fetch(source, machine, pull=True)).blobs
     image = Image.of(config, layers)
     platform = image.read_platform()

@@ -48,8 +48,9 @@ class Bases:
         entry = None if pull else self.cache.load(key)
         if entry:
             return entry
-        if not pull and await asyncio.to_thread(is_in_docker, base, machine):
-            return await asyncio.to_thread(self.from_docker, base, machine)
+        image_id = "" if pull else await asyncio.to_thread(id_in_docker, base, machine)
+        if image_id:
+            return await asyncio.to_thread(self._from_docker_id, image_id, machine)
         from windlass_images.building.pulling import pull_from_registry  # noqa: PLC0415 - most builds pull nothing
 
         self.report(f"pulling {base}")
@@ -64,7 +65,9 @@ class Bases:
 
     def from_docker(self, name: str, machine: str) -> Entry:
         """Return an image of the local Docker. Blocks."""
-        image_id = local_docker.inspect_image(name)["Id"]
+        return self._from_docker_id(local_docker.inspect_image(name)["Id"], machine)
+
+    def _from_docker_id(self, image_id: str, machine: str) -> Entry:
         key = ["docker", image_id, machine]
         entry = self.cache.load(key)
         if entry:
@@ -100,11 +103,11 @@ class Bases:
         return entry.blobs[0]
 
 
-def is_in_docker(name: str, machine: str) -> bool:
-    """Return whether the local Docker has an image that runs on a `uname -m`. Blocks."""
+def id_in_docker(name: str, machine: str) -> str:
+    """Return the ID of the local Docker's image if it runs on a `uname -m`, or ''. Blocks."""
     try:
         inspected = local_docker.inspect_image(name)
     except local_docker.DockerError:
-        return False
+        return ""
     platform = {"os": inspected.get("Os"), "architecture": inspected.get("Architecture")}
-    return platforms.preference(platform, machine) is not None
+    return "" if platforms.preference(platform, machine) is None else str(inspected["Id"])

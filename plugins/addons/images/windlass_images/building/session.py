@@ -51,6 +51,7 @@ class Builder:
         self._bases = bases
         self._scratch = scratch
         self._default_platform = ""
+        self._architectures: list[str] | None = None
 
     @classmethod
     @contextmanager
@@ -106,10 +107,15 @@ class Builder:
         It is '' unless the nodes have several. The other methods accept it as `platform`.
         """
         client = self._bases.client
-        if client is None or len(set(await node_architectures(client))) <= 1:
+        if client is None or len(set(await self._node_architectures(client))) <= 1:
             return ""
         nodes = await client.list(NODES)
         return node_selector.get(ARCHITECTURE_LABEL) or most_common(nodes["items"], node_selector, resource)
+
+    async def _node_architectures(self, client: Client) -> list[str]:
+        if self._architectures is None:
+            self._architectures = await node_architectures(client)
+        return self._architectures
 
     def _copy_from_docker(self, name: str, machine: str) -> Image:
         entry = self._bases.from_docker(name, machine)
@@ -130,4 +136,4 @@ class Builder:
         chosen = await self.architecture_for({})
         if chosen:
             self._bases.report(f"warning: the nodes have several architectures, and the image runs only on {chosen}")
-        return chosen or next(iter(await node_architectures(self._bases.client)), "")
+        return chosen or next(iter(await self._node_architectures(self._bases.client)), "")

@@ -17,7 +17,7 @@ from typing import IO
 
 from windlass import ApiError, Obj
 from windlass.apis.resources import PODS
-from windlass.client import Client, HttpTransport, open_channels, receive_output
+from windlass.client import Client, can_open_channels, open_channels, receive_output
 from windlass_images import local_docker
 from windlass_images.building.errors import NoContainerError, Report
 from windlass_images.building.layers import Generated, write_layer
@@ -142,7 +142,7 @@ class Containers:
 
     async def _in_pod(self, run: _Run) -> None:
         client = self.client
-        if client is None or not self.namespace or not isinstance(client.transport, HttpTransport):
+        if client is None or not self.namespace or not can_open_channels(client):
             raise NoContainerError("this command does not change a cluster")
         digest = ""
         try:

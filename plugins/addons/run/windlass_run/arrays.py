@@ -12,6 +12,7 @@ from windlass.objects import annotations_of
 ANNOTATION = "windlass.dev/run-trials"
 """On a Job whose trials have other numbers than its indexes: the value of `--array`."""
 MAX_TRIALS = 10_000
+MAX_PARALLEL = 100
 _NUMBER = "[0-9]{1,9}"
 _POSITIVE = "[1-9][0-9]{0,8}"
 _RANGE = re.compile(rf"(?P<first>{_NUMBER})(?:-(?P<last>{_NUMBER})(?::(?P<step>{_POSITIVE}))?)?")

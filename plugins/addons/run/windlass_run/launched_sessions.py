@@ -150,7 +150,7 @@ class LaunchedSession(Session):
     def _collect(self, pods: Sequence[Obj], *, all_attempts: bool) -> WindlassError | None:
         is_final = states.is_finished(self._job)
         try:
-            self._scope.run(partial(self.relay.collect, pods=pods, is_final=is_final, all_attempts=all_attempts))
+            self._scope.run_light(partial(self.relay.collect, pods=pods, is_final=is_final, all_attempts=all_attempts))
         except WindlassError as error:
             return error
         return None

@@ -55,12 +55,12 @@ def fetch(scope: Scope, job: Obj, extraction: Extraction, report: Report) -> Non
             name = claim["metadata"]["name"]
             prefix = [str(trial_number(job, index_of(claim)))] if states.is_array(job) else []
             try:
-                pod = scope.run(partial(readers.pod_for, claim=name))
+                pod = scope.run_light(partial(readers.pod_for, claim=name))
                 _copy(scope, pod, [*PACKING[language], f"{names.CLAIMS_PATH}/{name}"], extraction, prefix)
             except WindlassError as error:
                 failures.append(str(error))
     finally:
-        scope.run(readers.close)
+        scope.run_light(readers.close)
     if failures:
         raise WindlassError(f"the output is incomplete: {'; '.join(dict.fromkeys(failures))}")
 

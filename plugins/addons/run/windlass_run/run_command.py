@@ -1,26 +1,11 @@
 """`windlass run`."""
 
-import shlex
-from dataclasses import dataclass, fields, replace
-from functools import partial
-from pathlib import Path
 from typing import Any
 
 import click
 
-from windlass import Obj
-from windlass.commands import Scope, ScopedCommand, is_interactive, scoped_command
-from windlass_images.public import Program
-from windlass_run import arrays, manifests, names, preflight, slurm, states
-from windlass_run.options import Options
-from windlass_run.programs import Package
-from windlass_run.sessions import report, report_problems
-from windlass_run.starting import NewRun
-
-MAX_PARALLEL = 100
-SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash --norc; exec sh")
-"""bash's own files would greet a user without an account with an error, and may reset the image's PATH."""
-SHELL_SECONDS = 8 * 3600
+from windlass.commands import Scope, ScopedCommand, scoped_command
+from windlass_run import arrays, slurm, states
 
 
 class AttachingCommand(ScopedCommand):
@@ -55,59 +40,11 @@ class RunCommand(AttachingCommand):
             raise click.UsageError(f"{error.option_name} is an option of Slurm; use {equivalent}", ctx) from None
 
 
-@dataclass(frozen=True, slots=True)
-class _Shape:
-    """The options that only a command line has."""
-
-    nodes: int
-    array: arrays.Trials | None
-    parallel: int | None
-    shell: bool
-    detach: bool
-    dry_run: bool
-    no_launcher: bool
-    quiet: bool
-
-    def check(self, words: tuple[str, ...], options: Options) -> None:
-        modes = [self.nodes > 1, bool(self.array), self.shell]
-        if modes.count(True) > 1:
-            raise click.UsageError("choose only one of --nodes, --array and --shell")
-        if self.parallel and not self.array:
-            raise click.UsageError("--parallel needs --array")
-        if self.array and self.array.parallel and self.parallel:
-            raise click.UsageError("give the number of trials at a time only once: after %, or with --parallel")
-        if self.array and not (words or self.array.are_indexes):
-            raise click.UsageError("name the command, or number the trials from 0 without gaps")
-        if not (words or self.shell or options.image):
-            raise click.UsageError("name a script, a module with -m, or a command; or use --shell")
-        if "".join(words[1:2]).startswith("--image") and not words[0].endswith(".py"):
-            report(f"warning: --image goes to the command {words[0]}; for a pod of that name, use `kubectl run`")
-        if len(words) == 1 and " " in words[0] and not Path(words[0]).exists():
-            raise click.UsageError(f"pass a command as separate words, or as `sh -c {shlex.quote(words[0])}`")
-        if self.shell and not (self.detach or self.dry_run or is_interactive()):
-            raise click.UsageError("--shell needs a terminal")
-
-    def completed(self, options: Options) -> Options:
-        """Return the options with the defaults of this shape."""
-        if self.array:  # or all trials would start on one node at once
-            return replace(options, cpus=options.cpus or "1")
-        return replace(options, time=options.time or SHELL_SECONDS) if self.shell else options
-
-
 def _read_trials(_ctx: click.Context, _param: click.Parameter, text: str | None) -> arrays.Trials | None:
     try:
         return None if text is None else arrays.parse_trials(text)
     except ValueError as error:
         raise click.BadParameter(str(error)) from None
-
-
-def _report_pitfalls(scope: Scope, words: tuple[str, ...], time: str | None, options: Options) -> None:
-    """Report what will not work as the user may expect. `time` is the option as it was typed."""
-    lines = list(slurm.hints(words, time))
-    if options.notify in manifests.NOTIFY_VALUES:
-        lines += preflight.delivery_warnings(scope)
-    for line in lines:
-        report(line)
 
 
 @scoped_command("run", RunCommand)
@@ -129,7 +66,7 @@ def _report_pitfalls(scope: Scope, words: tuple[str, ...], time: str | None, opt
     help="Run N independent trials, or those such as 0-3 or 1,5-7.",
 )
 @click.option(
-    "--parallel", type=click.IntRange(1), metavar="N", help=f"Most trials at a time.  [default: {MAX_PARALLEL}]"
+    "--parallel", type=click.IntRange(1), metavar="N", help=f"Most trials at a time.  [default: {arrays.MAX_PARALLEL}]"
 )
 @click.option("--shell", is_flag=True, help="Open a shell, or run the command on a terminal.")
 @click.option("-d", "--detach", is_flag=True, help="Print the run's name, and return at once.")
@@ -168,43 +105,6 @@ def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
 
     Options come before the script. Their defaults can stand in [tool.windlass.run] in pyproject.toml.
     """
-    shape = _Shape(**{field.name: given.pop(field.name) for field in fields(_Shape)})
-    options = shape.completed(Options.read(Path.cwd(), given, scope.connection))
-    shape.check(words, options)
-    _report_pitfalls(scope, words, given["time"], options)
-    program = Program.of_command(Path.cwd(), words, has_image=bool(options.image))
-    new = NewRun(
-        scope=scope,
-        program=program,
-        options=options,
-        objects=partial(_objects, scope, program, shape=shape),
-        trials=shape.array.numbers if shape.array else (),
-        is_shell=shape.shell,
-        is_detached=shape.detach,
-        is_dry_run=shape.dry_run,
-        wants_launcher=not shape.no_launcher,
-        report=report_problems if shape.quiet else report,
-    )
-    click.get_current_context().exit(new.run())
+    from windlass_run.request import carry_out  # noqa: PLC0415 - `--help` and `windlass runs` build nothing
 
-
-def _objects(scope: Scope, program: Program, packaged: Package, options: Options, shape: _Shape) -> list[Obj]:
-    is_bare_shell = shape.shell and not program.command
-    name = manifests.new_name("shell" if is_bare_shell else program.stem)
-    command = SHELL if is_bare_shell else packaged.command
-    pods = len(shape.array.numbers) if shape.array else shape.nodes
-    annotations = {names.COMMAND: shlex.join(program.command)[:200]}
-    if shape.array and not shape.array.are_indexes:
-        command = arrays.renumbering(command, shape.array, manifests.INDEX_PLACEHOLDER)
-        annotations[arrays.ANNOTATION] = shape.array.text
-    kind = {"is_gang": shape.nodes > 1, "is_array": bool(shape.array)}
-    job = manifests.job(name, scope.namespace, packaged, command, options, pods=pods, **kind)
-    job["metadata"]["annotations"] |= annotations
-    if shape.array:
-        job["spec"]["parallelism"] = min(pods, shape.parallel or shape.array.parallel or MAX_PARALLEL)
-    if shape.shell:
-        container = job["spec"]["template"]["spec"]["containers"][0]
-        container |= {"stdin": True, "tty": True}
-        variables = [variable for variable in container["env"] if not variable["name"].startswith("TQDM_")]
-        container["env"] = [{"name": "PS1", "value": f"{name}:\\w\\$ "}, *variables]
-    return manifests.objects_of(job, packaged, options)
+    click.get_current_context().exit(carry_out(scope, words, given))

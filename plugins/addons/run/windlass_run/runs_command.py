@@ -106,7 +106,7 @@ def _follow(scope: Scope, job: Obj, directory: Path | None) -> Session:
     session = session_of(scope, job, directory)
     try:
         session.print_earlier_output()
-        scope.run(lambda client: session.follow(client, cancels=False))
+        scope.run_light(lambda client: session.follow(client, cancels=False))
     except KeyboardInterrupt:
         report(f"hint: the run goes on; `{session.command('cancel')}` stops it")
         raise
@@ -137,7 +137,7 @@ def _check(job: Obj, directory: Path | None) -> None:
 def cancel_runs(scope: Scope, runs: tuple[str, ...]) -> None:
     """Stop runs. Their logs and files stay."""
     for job in [_job(scope, name) for name in runs]:
-        is_cancelled = scope.run(lambda client, job=job: cancel(client, job))  # type: ignore[misc]
+        is_cancelled = scope.run_light(lambda client, job=job: cancel(client, job))  # type: ignore[misc]
         click.echo(f"{job['metadata']['name']} {'cancelled' if is_cancelled else 'has already ended'}")
 
 

@@ -156,7 +156,7 @@ class Session:
             self._job = watcher.job
             self._pods = _in_order(self._pods, watcher.pods)
 
-        self._scope.run(await_end)
+        self._scope.run_light(await_end)
 
     def fetch(self) -> None:
         """Copy the output to this machine. Raises WindlassError."""
@@ -193,7 +193,7 @@ class Session:
         if is_default and names.KEEP not in annotations_of(self._job):
             patch["spec"] = {"ttlSecondsAfterFinished": retention.DAY_SECONDS}
         with suppress(ApiError):
-            self._scope.run(lambda client: client.patch(JOBS, self._name, patch, self._scope.namespace))
+            self._scope.run_light(lambda client: client.patch(JOBS, self._name, patch, self._scope.namespace))
 
 
 def _is_attachable(pod: Obj) -> bool:

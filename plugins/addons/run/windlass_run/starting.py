@@ -54,7 +54,7 @@ class NewRun:
 
     def run(self) -> int:
         """Submit the run, follow it unless it is detached, and return the exit code. Raises WindlassError."""
-        session = self.scope.run(self._start)
+        session = self.scope.run_light(self._start)
         return session.finish() if session else 0
 
     async def _start(self, client: Client) -> Session | None:

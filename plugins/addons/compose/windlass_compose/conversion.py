@@ -5,6 +5,7 @@ and from the images. It runs up to three times: with placeholders for the images
 with the built images, to learn what to pull; and finally with what the images declare.
 """
 
+import asyncio
 import json
 import re
 from collections.abc import Collection, Mapping, Sequence
@@ -22,13 +23,14 @@ from windlass_compose.facts.neighbours import Neighbourhood, read_neighbourhood
 from windlass_compose.facts.ports import read_host_ports, without_ports_of
 from windlass_compose.facts.project import gather_facts
 from windlass_compose.image_names import builders
-from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
+from windlass_compose.loading import ComposeError, Project
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.neighbours import NeighbourCheck
 from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.origin import origin_of
+from windlass_compose.project_files import load
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares
 from windlass_compose.translation import (
@@ -46,28 +48,6 @@ from windlass_compose.uploads import NOT_UPLOADED, upload
 
 UNBUILT_IMAGE = "unbuilt"
 NEEDS_IMAGES = "building needs the add-on windlass-images, which is not installed; install it, or use `image` instead"
-
-
-def files_in(directory: Path) -> list[Path]:
-    """Return the files that `docker compose` would use in a directory, as relative paths where possible."""
-    source = local_source()
-    paths = map(Path, find_files(str(directory), source))
-    return [path.relative_to(source.directory) if path.is_relative_to(source.directory) else path for path in paths]
-
-
-def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
-    """Load a request's files. The profiles of `services` are enabled. Raises ComposeError."""
-    options = request.options
-    return load_project(
-        {name or "compose.yaml": content for name, content in request.files.items()},
-        local_source() if request.is_local else Source(),
-        name=options.get("project-name", [""])[-1],
-        default_name="" if request.is_local else request.namespace,
-        profiles=options.get("profile", ()),
-        env_files=options.get("env-file", ()),
-        directory=options.get("project-directory", [""])[-1],
-        services=services,
-    )
 
 
 async def convert(request: FormatRequest) -> Conversion:
@@ -111,19 +91,21 @@ class Converter:
             return self._conversion(())
         facts = await self._with_ports(await gather_facts(self.project, self.request, self._namespace))
         facts = replace(facts, wants_spares=self.wants_spares)
-        try:
-            conversion, translation = await self._convert(facts, reused or {})
-        except ComposeError as error:
-            advice = way_back(facts, self.project.model["name"])
-            if advice and self.request.may_write:
-                raise ComposeError(f"{error}\n{advice}") from error
-            raise
+        # Docker is read while the images are built. A failure of one must not cancel the other's cleanup.
+        around, converted = await asyncio.gather(
+            self._read_neighbourhood(facts), self._convert_with_advice(facts, reused or {}), return_exceptions=True
+        )
+        if isinstance(converted, BaseException):
+            raise converted
+        if isinstance(around, BaseException):
+            raise around
+        conversion, translation = converted
         if self.request.may_write:
             warnings = create_option_volumes(self.project.model, self._namespace, facts.docker)
             conversion = replace(conversion, warnings=[*conversion.warnings, *warnings])
         await self._fill_spares(translation, facts)
         if self.request.client is not None:
-            neighbours = await self._check_neighbours(facts, conversion)
+            neighbours = self._check_neighbours(around, conversion)
             conversion = self._with_warnings(conversion, neighbours.warnings())
         return await self._upload(conversion, translation) if translation.uploads else conversion
 
@@ -138,18 +120,29 @@ class Converter:
             ports = without_ports_of(facts.docker.containers, facts.ports)
             stopped = replace(facts, docker=as_if_stopped(facts.docker), ports=ports)
         conversion, _ = await self._convert(stopped, reused)
-        neighbours = await self._check_neighbours(facts, conversion)
+        neighbours = self._check_neighbours(await self._read_neighbourhood(facts), conversion)
         return Rehearsal(self._with_warnings(conversion, neighbours.warnings()), facts, neighbours)
 
-    async def _check_neighbours(self, facts: Facts, conversion: Conversion) -> NeighbourCheck:
-        around = Neighbourhood(services=None)
-        if self.request.client is not None and facts.docker is not None:
-            around = await read_neighbourhood(self.request.client, facts.docker)
+    async def _read_neighbourhood(self, facts: Facts) -> Neighbourhood:
+        if self.request.client is None or facts.docker is None:
+            return Neighbourhood(services=None)
+        return await read_neighbourhood(self.request.client, facts.docker)
+
+    def _check_neighbours(self, around: Neighbourhood, conversion: Conversion) -> NeighbourCheck:
         return NeighbourCheck(self.project.model, self._namespace, conversion.objects, around, self.only)
 
     def _with_warnings(self, conversion: Conversion, warnings: Sequence[str]) -> Conversion:
         located = (_located(self.project, warning) for warning in warnings)
         return replace(conversion, warnings=[*conversion.warnings, *located])
+
+    async def _convert_with_advice(self, facts: Facts, reused: Mapping[str, str]) -> tuple[Conversion, Translation]:
+        try:
+            return await self._convert(facts, reused)
+        except ComposeError as error:
+            advice = way_back(facts, self.project.model["name"])
+            if advice and self.request.may_write:
+                raise ComposeError(f"{error}\n{advice}") from error
+            raise
 
     async def _convert(self, facts: Facts, reused: Mapping[str, str]) -> tuple[Conversion, Translation]:
         # A key that is rejected should not cost a build or a pull, or leave an image in the cluster.

@@ -22,7 +22,7 @@ from windlass.apis.resources import LEASES
 from windlass.client import Client
 from windlass.commands import Scope, connection_of
 from windlass_compose.facts.deployed import read_deployed
-from windlass_compose.translation.names import object_name
+from windlass_compose.names import object_name
 
 T = TypeVar("T")
 RENEW_SECONDS = 3.0
@@ -52,7 +52,9 @@ class ProjectLock:
         self._is_closed.set()
         if self._uid:
             with suppress(WindlassError):  # it then expires
-                self._scope.run(lambda client: client.delete(LEASES, self._name, self._scope.namespace, uid=self._uid))
+                self._scope.run_light(
+                    lambda client: client.delete(LEASES, self._name, self._scope.namespace, uid=self._uid)
+                )
 
     async def acquire(self, client: Client) -> bool:
         """Wait for the lock. Return False if the namespace does not exist, or the user may not write Leases."""
@@ -131,7 +133,7 @@ class ProjectLock:
         while not self._is_closed.wait(RENEW_SECONDS):
             if self._uid:
                 with suppress(WindlassError):  # the API server may be restarting
-                    self._scope.run(self._renew)
+                    self._scope.run_light(self._renew)
 
 
 def lock_of_command(namespace: str, project: str, report: Callable[[str], None]) -> ProjectLock:

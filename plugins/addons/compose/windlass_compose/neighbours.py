@@ -9,9 +9,9 @@ from windlass import Obj
 from windlass.objects import annotations_of, labels_of
 from windlass_compose.facts.neighbours import Neighbour, Neighbourhood
 from windlass_compose.markers import DOCKER_PRESENCE, PEER_NAMES, PROJECT_LABEL, services_of
+from windlass_compose.names import object_name
 from windlass_compose.status import WORKLOADS
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.network.networks import BRIDGE, Network, networks_of
 from windlass_compose.translation.network.presence import NUMBER, docker_name
 from windlass_compose.translation.placement import HOSTNAME

@@ -6,8 +6,8 @@ Without them, `docker run -v` would create an empty volume of that name, which D
 from windlass import Obj
 from windlass_compose.facts.docker import run_docker
 from windlass_compose.loading import ComposeError
+from windlass_compose.names import namespace_of
 from windlass_compose.translation.docker_facts import Docker, DockerVolume, runs_docker
-from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.storage.requests import docker_labels
 from windlass_kinds.objects.docker_volumes import NAMESPACE_LABEL
 

@@ -10,8 +10,8 @@ from windlass import Obj
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.loading import Project
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
+from windlass_compose.names import digest_of, object_name
 from windlass_compose.translation import service_label_value
-from windlass_compose.translation.names import digest_of, object_name
 
 GIT_SECONDS = 5
 MAX_SELECTED_SERVICES = 40

@@ -14,21 +14,10 @@ from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
 from windlass_compose.command_table import COMMANDS
 from windlass_compose.dashboard.route import PATH, ProjectsAuthorizer, ProjectsRoute
+from windlass_compose.format_options import OPTIONS
 from windlass_compose.markers import PROJECT_LABEL
 
 windlass_hookspec_versions = (1,)
-OPTIONS = {
-    "project-name": "the project's name, instead of COMPOSE_PROJECT_NAME, the key `name` or the directory's name",
-    "project-directory": "the directory that relative paths start from, instead of that of the first file",
-    "profile": "a profile to enable, instead of COMPOSE_PROFILES; repeatable",
-    "env-file": "a file of variables, instead of COMPOSE_ENV_FILES or .env; repeatable",
-    "traefik": "true serves the routers in Traefik's labels with the ingress, until it is set to false",
-    "pull": "when to pull images before deploying, instead of `pull_policy`: always, missing or never",
-    "rerun": "a service to run again although it has not changed; repeatable",
-    "retry": "false keeps a new run of a service without `restart`, ports and health check from being retried",
-    "renew-anon-volumes": "a service whose anonymous volumes are replaced by empty ones, or * for all; repeatable",
-    "retranslate": "an unchanged service that gets this release's translation, or * for all; repeatable",
-}
 _FILE_NAME = re.compile(r"(docker-)?compose\.ya?ml")
 _BLOCK_KEY = re.compile(rb"""^["']?(services|include)["']? *:""", re.MULTILINE)
 _FLOW_KEY = re.compile(rb"""\b(services|include)["']? *:""")
@@ -48,9 +37,9 @@ class ComposeFormat:
 
     def files_in(self, directory: Path) -> Sequence[Path]:
         """Return the files that `docker compose` would use in the directory."""
-        from windlass_compose import conversion  # noqa: PLC0415
+        from windlass_compose import project_files  # noqa: PLC0415
 
-        return conversion.files_in(directory)
+        return project_files.files_in(directory)
 
     async def convert(self, request: FormatRequest) -> Conversion:
         """Return the manifests of the project."""

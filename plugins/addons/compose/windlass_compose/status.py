@@ -18,9 +18,9 @@ from windlass_compose.markers import (
     pairs_in,
     services_of,
 )
+from windlass_compose.names import object_name
 from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, number_of, state_of, statuses_of
 from windlass_compose.switches import EXIT_CODES, is_created, is_stopped, stopped_replicas
-from windlass_compose.translation.names import object_name
 from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
 WORKLOADS = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS}

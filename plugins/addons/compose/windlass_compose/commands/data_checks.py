@@ -40,7 +40,7 @@ def check_unsaved(target: Target, services: Sequence[Service]) -> None:
                 )
 
     if unknown:
-        target.scope.run(check)
+        target.scope.run_light(check)
 
 
 def check_not_moved(target: Target, services: Sequence[Service]) -> None:
@@ -49,8 +49,8 @@ def check_not_moved(target: Target, services: Sequence[Service]) -> None:
     missing = {source for source in sources if source.startswith("/") and not os.path.lexists(source)}
     if not (missing and target.has_files):
         return
-    nodes = [node["metadata"]["name"] for node in target.scope.run(local_nodes)]
-    deployed = target.scope.run(lambda client: read_deployed(client, target.scope.namespace, target.name))
+    nodes = [node["metadata"]["name"] for node in target.scope.run_light(local_nodes)]
+    deployed = target.scope.run_light(lambda client: read_deployed(client, target.scope.namespace, target.name))
     for key, storage in deployed.storage.items():
         if storage.has_spare:
             continue

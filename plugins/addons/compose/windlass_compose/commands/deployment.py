@@ -4,7 +4,6 @@ import json
 import sys
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import redirect_stdout
-from dataclasses import replace
 from importlib.util import find_spec
 
 from windlass import Obj
@@ -13,32 +12,15 @@ from windlass.client.manifests import ApplySet, ObjectResult, apply_manifests
 from windlass.commands import show_results
 from windlass.objects import annotations_of, labels_of
 from windlass.plugin.formats import Conversion
+from windlass_compose.commands.selection import changed, claims_of
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter, Rehearsal
 from windlass_compose.image_names import builders, has_only_an_image, name_of
 from windlass_compose.loading import Project
 from windlass_compose.markers import DOCKER_VOLUME, REVISION, SERVICE_LABEL, services_of
+from windlass_compose.names import object_name
 from windlass_compose.status import WORKLOADS
 from windlass_compose.switches import waiting_only_for
-from windlass_compose.translation.names import object_name
-
-
-def with_dependencies(model: Obj, names: Iterable[str]) -> list[str]:
-    """Return the services and all that they depend on."""
-    found = list(dict.fromkeys(names))
-    for name in found:  # the list grows, so indirect dependencies are visited too
-        needed = model["services"][name].get("depends_on") or ()
-        found += [other for other in needed if other in model["services"] and other not in found]
-    return found
-
-
-def changed(project: Project, services: Obj) -> Project:
-    """Return a project in which some keys of some services are replaced. None removes a key."""
-    merged = {}
-    for name, service in project.model["services"].items():
-        updated = service | services.get(name, {})
-        merged[name] = {key: value for key, value in updated.items() if value is not None}
-    return replace(project, model=project.model | {"services": merged})
 
 
 async def convert(
@@ -104,12 +86,6 @@ def select_objects(objects: Sequence[Obj], names: Collection[str], kept: Sequenc
         return SERVICE_LABEL not in labels_of(obj) or labels_of(obj)[SERVICE_LABEL] in keys
 
     return list(filter(is_needed, objects))
-
-
-def claims_of(pod: Obj) -> list[str]:
-    """Return the names of the claims that a pod or template uses."""
-    sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes") or ())
-    return [source["claimName"] for source in sources if source]
 
 
 async def apply(

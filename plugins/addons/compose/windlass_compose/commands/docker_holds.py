@@ -12,9 +12,9 @@ from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOL
 from windlass_compose.commands.target import Target, report
 from windlass_compose.guard.plan import HoldPlan
 from windlass_compose.guard.requests import Hold, is_confirmed, wanted_holds
+from windlass_compose.names import object_name
 from windlass_compose.rollouts.pods import has_condition
 from windlass_compose.status import WORKLOADS
-from windlass_compose.translation.names import object_name
 
 POLL_SECONDS = 0.2
 WAIT_SECONDS = 20.0

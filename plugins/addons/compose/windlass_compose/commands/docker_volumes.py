@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from windlass import WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
-from windlass_compose.commands.deployment import claims_of
+from windlass_compose.commands.selection import claims_of
 from windlass_compose.commands.target import Target
 from windlass_compose.facts.docker import read_docker
 from windlass_compose.facts.machine import local_nodes
@@ -17,14 +17,14 @@ from windlass_kinds.objects.volumes import fits_node
 
 def check_start(target: Target, services: Sequence[Service]) -> None:
     """Raise WindlassError if Docker Compose uses the data or ports of stopped services, or their data was deleted."""
-    nodes = target.scope.run(local_nodes) if services else []
+    nodes = target.scope.run_light(local_nodes) if services else []
     if not nodes:
         return
     templates = [service.workload["spec"]["template"] for service in services]
     mounted = {name for template in templates for name in claims_of(template)}
     claims = [claim for claim in target.scope.items(PERSISTENTVOLUMECLAIMS) if claim["metadata"]["name"] in mounted]
     ports = {f"{port.published}/{port.protocol}" for service in services for port in service.ports}
-    stored = target.scope.run(persistent_volumes)
+    stored = target.scope.run_light(persistent_volumes)
     here = {name: volume for name, volume in stored.items() if any(fits_node(volume, node) for node in nodes)}
     names = {docker_name(claim, here) for claim in claims if claim["spec"].get("volumeName") in here} - {""}
     docker = read_docker(target.name, target.project.directory if target.has_files else "", names)

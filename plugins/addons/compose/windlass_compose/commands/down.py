@@ -12,11 +12,11 @@ from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
 from windlass.commands import finishing
 from windlass.objects import annotations_of
-from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.docker_holds import until_released
 from windlass_compose.commands.docker_names import until_names_are_free
 from windlass_compose.commands.lifecycle import delete_pods, enabled, stop
 from windlass_compose.commands.options import flag, ignored, services_argument, take_over_option, timeout_option
+from windlass_compose.commands.selection import claims_of
 from windlass_compose.commands.target import RUN_LABEL, Target, report
 from windlass_compose.commands.volume_removal import (
     anonymous_claims,
@@ -26,9 +26,9 @@ from windlass_compose.commands.volume_removal import (
     warn_of_invisible,
 )
 from windlass_compose.markers import GATE_FAILED, SERVICE_LABEL, services_of
+from windlass_compose.names import namespace_of
 from windlass_compose.origin import origin_of
 from windlass_compose.status import Service
-from windlass_compose.translation.names import namespace_of
 
 
 @click.command("down")
@@ -105,7 +105,7 @@ def _remove(
         return [result for result in results if result.action == "deleted"]
 
     # The server decides what belongs to these files, before anything is stopped.
-    owned = target.scope.run(lambda client: delete(client, replace(members, delete_data=True), dry_run=True))
+    owned = target.scope.run_light(lambda client: delete(client, replace(members, delete_data=True), dry_run=True))
     for service in services:
         if all(result.uid != service.workload["metadata"]["uid"] for result in owned):
             raise WindlassError(
@@ -117,7 +117,7 @@ def _remove(
         delete_pods(target, target.scope.items(PODS, f"{target.selector},{RUN_LABEL}"), timeout)
     # What the services share is removed with the last of them.
     removed = replace(members, selector=f"{selector},{SERVICE_LABEL}") if others else members
-    target.scope.run(lambda client: delete(client, removed))
+    target.scope.run_light(lambda client: delete(client, removed))
     record_mounts(target, services)
     until_released(target, lambda held: held in keys or (is_entire_project and held not in others.split(",")))
     until_names_are_free(target, keys)
@@ -133,6 +133,6 @@ def _delete_builds(target: Target, names: Sequence[str], *, has_named: bool) -> 
     if built and find_spec("windlass_images"):
         from windlass_compose.builds import forget_builds  # noqa: PLC0415 - few projects build
 
-        target.scope.run(
+        target.scope.run_light(
             lambda client: forget_builds(client, target.scope.namespace, target.project.model, built, report)
         )

@@ -10,21 +10,31 @@ import click
 
 from windlass.commands import data_dir_option, kubeconfig_options
 from windlass_compose.commands.options import ignored, rejected, value
-from windlass_compose.commands.target import Target
 
-MODULES = {
-    **dict.fromkeys(("up", "create"), "up"),
-    "wait": "wait",
-    **dict.fromkeys(("down", "rm"), "down"),
-    "logs": "logs",
-    "exec": "exec",
-    "run": "run",
-    "cp": "cp",
-    "top": "top",
-    **dict.fromkeys(("pull", "build"), "images"),
-    **dict.fromkeys(("ps", "ls", "port", "config", "version"), "listing"),
-    **dict.fromkeys(("start", "stop", "restart", "kill"), "lifecycle"),
+COMMANDS = {
+    "build": ("images", "Build the images of services, and push them to the cluster."),
+    "config": ("listing", "Print the project as it is after merging its files and substituting variables."),
+    "cp": ("cp", "Copy files between SERVICE:PATH and a local path, or - for a tar archive."),
+    "create": ("up", "Create or update services without starting them."),
+    "down": ("down", "Stop and remove services."),
+    "exec": ("exec", "Run a command in a service's running container, and exit with its exit code."),
+    "kill": ("lifecycle", "Stop services without waiting for them to exit."),
+    "logs": ("logs", "Print the logs of services."),
+    "ls": ("listing", "List projects."),
+    "port": ("listing", "Print the address on which a container's port is published."),
+    "ps": ("listing", "List containers."),
+    "pull": ("images", "Pull the images of services on their nodes."),
+    "restart": ("lifecycle", "Replace the containers of services, without reading changes of the file."),
+    "rm": ("down", "Remove stopped services."),
+    "run": ("run", "Run a command in a new container of a service, and exit with its exit code."),
+    "start": ("lifecycle", "Start services that were stopped or have exited, and their dependencies."),
+    "stop": ("lifecycle", "Stop services."),
+    "top": ("top", "List the processes of the running containers."),
+    "up": ("up", "Create or update services and start them."),
+    "version": ("listing", "Print the version of Docker Compose that Windlass follows."),
+    "wait": ("wait", "Wait until the containers of services have exited, and exit with the code of the last one."),
 }
+"""Each command's module and the first sentence of its help, so that `--help` imports none of them."""
 
 INSTEAD = {
     "events": "use `windlass get events -n PROJECT`",
@@ -54,14 +64,22 @@ class ComposeGroup(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002
         """Return the names of all commands."""
-        return sorted(MODULES)
+        return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import a command."""
         if cmd_name in INSTEAD and not ctx.resilient_parsing:
             ctx.fail(f"`{cmd_name}` is not supported; {INSTEAD[cmd_name]}")
-        module = MODULES.get(cmd_name)
-        return resolve_name(f"{__package__}.{module}:{cmd_name}_command") if module else None
+        if cmd_name not in COMMANDS:
+            return None
+        module, _ = COMMANDS[cmd_name]
+        command: click.Command = resolve_name(f"{__package__}.{module}:{cmd_name}_command")
+        return command
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands without importing them."""
+        summaries = [click.Command(name, help=summary) for name, (_, summary) in COMMANDS.items()]
+        click.Group(commands=summaries).format_commands(ctx, formatter)
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run a command so that it can clean up after SIGINT and SIGTERM."""
@@ -106,6 +124,8 @@ class ComposeGroup(click.Group):
 @click.pass_context
 def compose(ctx: click.Context, /, paths: Sequence[str], options: Sequence[str], namespace: str, **given: Any) -> None:
     """Run a Docker Compose project, with the commands and options of `docker compose`."""
+    from windlass_compose.commands.target import Target  # noqa: PLC0415 - `--help` needs no project
+
     if given["no_ansi"] or given["ansi"] == "never":
         ctx.color = False
     ctx.obj = Target(ctx, paths, namespace)

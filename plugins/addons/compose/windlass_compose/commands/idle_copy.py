@@ -36,9 +36,9 @@ PERSISTENT_SOURCES = frozenset({"persistentVolumeClaim", "hostPath", "nfs"})
 def idle_copy(target: Target, service: Service, container: Container) -> Iterator[Container]:
     """Run the temporary container during the block. Raises WindlassError."""
     manifest = idle_pod(service, f"{service.key}-cp-{secrets.token_hex(4)}")
-    pod = target.scope.run(lambda client: client.create(PODS, manifest))
+    pod = target.scope.run_light(lambda client: client.create(PODS, manifest))
     try:
-        target.scope.run(lambda client: waiting.until_running(client, pod))
+        target.scope.run_light(lambda client: waiting.until_running(client, pod))
         yield replace(container, pod=pod)
     finally:
         delete_pods(target, [pod], 0)

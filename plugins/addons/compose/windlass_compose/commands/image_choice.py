@@ -12,11 +12,11 @@ from windlass_compose.conversion import Converter
 from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.image_names import builders, built_names, has_only_an_image, name_of
 from windlass_compose.loading import ComposeError, Project
+from windlass_compose.names import object_name
 from windlass_compose.naming.catalog import LATEST, Catalog, Stored
 from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image
 from windlass_compose.shared_images import pull_policy
 from windlass_compose.translation import namespace_of
-from windlass_compose.translation.names import object_name
 
 
 @dataclass(slots=True)

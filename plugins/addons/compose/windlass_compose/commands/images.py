@@ -8,9 +8,9 @@ import click
 
 from windlass.client import Client
 from windlass.commands import finishing
-from windlass_compose.commands.deployment import changed, with_dependencies
 from windlass_compose.commands.exec import variables_of
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
+from windlass_compose.commands.selection import changed, with_dependencies
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter
 from windlass_compose.image_names import builders
@@ -38,7 +38,7 @@ def pull_command(
     building = builders(model)
     if building and not ignore_buildable and find_spec("windlass_images"):
         buildable = sorted({building[name] for name in names if name in building})
-        target.scope.run(lambda client: _pull_buildable(client, target, buildable))
+        target.scope.run_light(lambda client: _pull_buildable(client, target, buildable))
     required = [name for name in names if name not in building]
     if not required:
         return
@@ -65,7 +65,7 @@ async def _pull_buildable(client: Client, target: Target, names: Sequence[str]) 
 
 
 def _pull(target: Target, names: Sequence[str]) -> None:
-    target.scope.run(lambda client: Converter(target.project, target.writing(client), names).pull())
+    target.scope.run_light(lambda client: Converter(target.project, target.writing(client), names).pull())
 
 
 @click.command("build")
@@ -98,4 +98,4 @@ def build_command(target: Target, /, names: Sequence[str], **given: Any) -> None
         return
     chosen = [name for name in chosen if name in builds]
     project = changed(target.project, {name: {"build": build} for name, build in builds.items()})
-    target.scope.run(lambda client: Converter(project, target.writing(client), chosen).build())
+    target.scope.run_light(lambda client: Converter(project, target.writing(client), chosen).build())

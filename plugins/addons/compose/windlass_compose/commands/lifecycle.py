@@ -17,7 +17,6 @@ from windlass.commands import finishing
 from windlass.objects import annotations_of
 from windlass_compose.commands import waiting
 from windlass_compose.commands.data_checks import check_not_moved, check_unsaved
-from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.docker_holds import until_held
 from windlass_compose.commands.docker_volumes import check_start
 from windlass_compose.commands.exits import exits_of, list_pods
@@ -30,6 +29,7 @@ from windlass_compose.commands.options import (
     wait_option,
     wait_timeout_option,
 )
+from windlass_compose.commands.selection import with_dependencies
 from windlass_compose.commands.starting import (
     by_workload,
     has_previous_version,
@@ -40,10 +40,10 @@ from windlass_compose.commands.starting import (
 )
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import RUNS_ONCE, services_of
+from windlass_compose.names import object_name
 from windlass_compose.rollouts.pods import is_finished
 from windlass_compose.status import Service
 from windlass_compose.switches import EXIT_CODES, is_created, restarting, stopping
-from windlass_compose.translation.names import object_name
 
 MIN_GRACE_SECONDS = 1
 """With less, a pod would be removed while its container still runs."""
@@ -120,7 +120,7 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
         raise WindlassError(f"{problems[0]}; run `windlass compose up -d`")
     if wait:
         chosen = [service.name for service in services]
-        target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, wait_timeout))
+        target.scope.run_light(lambda client: waiting.until_healthy(client, target, chosen, wait_timeout))
 
 
 @click.command("restart")
@@ -199,9 +199,9 @@ def _until_back(target: Target, services: Sequence[Service], blocked: Sequence[S
     """Wait until the services have started. For the `blocked` ones, containers of an earlier version count."""
     names = [service.name for service in services if service not in blocked]
     if names:
-        target.scope.run(lambda client: waiting.until_started(client, target, names))
+        target.scope.run_light(lambda client: waiting.until_started(client, target, names))
     if blocked:
-        target.scope.run(lambda _client: waiting.until_replaced(target, blocked))
+        target.scope.run_light(lambda _client: waiting.until_replaced(target, blocked))
 
 
 def stop(target: Target, services: Iterable[Service], timeout_seconds: int | None) -> None:
@@ -211,7 +211,7 @@ def stop(target: Target, services: Iterable[Service], timeout_seconds: int | Non
     """
     services = [service for service in services if service.state != "exited" and not is_created(service.workload)]
     if services:
-        listed = target.scope.run(lambda client: list_pods(client, target))
+        listed = target.scope.run_light(lambda client: list_pods(client, target))
         stop_in_order(target, services, timeout_seconds)
         _record_exit_codes(target, services, listed)
 
@@ -227,7 +227,7 @@ def _record_exit_codes(target: Target, services: Sequence[Service], listed: Obj)
                 async for container, code in exits_of(client, target, started, listed):
                     entries[container.key].append(f"{container.key}={code}")
 
-    target.scope.run(read)
+    target.scope.run_light(read)
     for service in services:
         codes = " ".join(entry for key in services_of(service.workload) for entry in entries[key])
         patch(target, service.workload, {"metadata": {"annotations": {EXIT_CODES: codes or None}}})
@@ -273,7 +273,7 @@ def delete_pods(target: Target, pods: Sequence[Obj], timeout_seconds: int | None
                 await client.delete(PODS, pod["metadata"]["name"], target.scope.namespace, grace_period_seconds=grace)
 
     if pods:
-        target.scope.run(delete)
+        target.scope.run_light(delete)
 
 
 def _grace_seconds(pod: Obj, timeout_seconds: int) -> int:

@@ -13,8 +13,8 @@ from windlass.apis.resources import PODS
 from windlass.commands import Scope, align_rows
 from windlass.documents import to_yaml
 from windlass.objects import labels_of
-from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
+from windlass_compose.commands.selection import with_dependencies
 from windlass_compose.commands.target import Target, report
 from windlass_compose.guard.reports import warning_of
 from windlass_compose.markers import PROJECT_LABEL

@@ -20,8 +20,8 @@ from windlass_compose.commands import waiting
 from windlass_compose.commands.options import flag, index_option, rejected, services_argument, value
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import services_of
+from windlass_compose.names import object_name
 from windlass_compose.status import Service, wanted_replicas, written_name
-from windlass_compose.translation.names import object_name
 
 
 class Logs:
@@ -162,6 +162,6 @@ def logs_command(target: Target, /, names: Sequence[str], tail: str, since: dict
     if recorded or not given["follow"]:
         is_complete = logs.reader.print(logs.pods)
     if given["follow"]:
-        target.scope.run(lambda client: logs.follow(client, logs.pods, finished))
+        target.scope.run_light(lambda client: logs.follow(client, logs.pods, finished))
     if not is_complete:
         sys.exit(1)

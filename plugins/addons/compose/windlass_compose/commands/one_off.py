@@ -10,7 +10,7 @@ from windlass.objects import annotations_of, labels_of
 from windlass_compose.commands.target import RUN_LABEL
 from windlass_compose.loading import ComposeError
 from windlass_compose.markers import ALIAS_PREFIX, DOCKER_PRESENCE, HOST_ADDRESS, OWN_NAMES, SERVICE_LABEL
-from windlass_compose.translation.names import digest_of, is_anonymous_claim
+from windlass_compose.names import digest_of, is_anonymous_claim
 
 
 def one_off_objects(

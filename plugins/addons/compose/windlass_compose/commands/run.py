@@ -20,7 +20,7 @@ from windlass.apis.resources import NETWORKPOLICIES, PERSISTENTVOLUMECLAIMS, POD
 from windlass.client import Client
 from windlass.errors import BadRequestError
 from windlass_cli.public import LogReader, run_in_container
-from windlass_compose import conversion
+from windlass_compose import project_files
 from windlass_compose.commands import deployment, waiting
 from windlass_compose.commands.docker_holds import until_released
 from windlass_compose.commands.exec import (
@@ -34,11 +34,12 @@ from windlass_compose.commands.exec import (
 from windlass_compose.commands.lifecycle import delete_pods
 from windlass_compose.commands.one_off import one_off_objects
 from windlass_compose.commands.options import PASSES_ARGUMENTS, flag, ignored, pull_option, rejected, value
+from windlass_compose.commands.selection import changed, claims_of, with_dependencies
 from windlass_compose.commands.target import RUN_LABEL, Target
 from windlass_compose.commands.up import Up
 from windlass_compose.commands.volume_creation import create_unused_volumes
 from windlass_compose.loading import Project
-from windlass_compose.translation.names import object_name
+from windlass_compose.names import object_name
 
 AWAITS_ATTACH = "windlass.dev/awaits-attach"
 OWNED = {"NetworkPolicy": NETWORKPOLICIES, "Service": SERVICES, "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS}
@@ -78,9 +79,9 @@ def run_command(target: Target, /, service: str, command: Sequence[str], **given
         create_unused_volumes(target, [service], [service])
     else:
         _start_dependencies(target, service, build=given["build"] or None)
-    pod = target.scope.run(lambda client: _create(client, target, project, service, given))
+    pod = target.scope.run_light(lambda client: _create(client, target, project, service, given))
     if given["detach"]:
-        target.scope.run(lambda client: waiting.until_running(client, pod))
+        target.scope.run_light(lambda client: waiting.until_running(client, pod))
         click.echo(pod["metadata"]["name"])
         return
     is_removed = True  # also after an error or Ctrl-C, which must stop the container
@@ -89,7 +90,7 @@ def run_command(target: Target, /, service: str, command: Sequence[str], **given
         is_removed = given["rm"]
     finally:
         delete_pods(target, [pod] if is_removed else [], None)
-    if is_removed and deployment.claims_of(pod):  # a script may go on with `docker volume rm`
+    if is_removed and claims_of(pod):  # a script may go on with `docker volume rm`
         until_released(target, lambda held: held == pod["metadata"]["name"])
     sys.exit(code)
 
@@ -121,7 +122,7 @@ def _overridden(target: Target, service: str, command: Sequence[str], given: dic
         "stdin_open": not given["detach"],
         **dict.fromkeys(("scale", "restart")),
     }
-    return deployment.changed(conversion.load(request, [service]), {service: task})
+    return changed(project_files.load(request, [service]), {service: task})
 
 
 def _from_working_directory(mount: str) -> str:
@@ -133,15 +134,15 @@ def _from_working_directory(mount: str) -> str:
 
 def _start_dependencies(target: Target, service: str, *, build: bool | None) -> None:
     model = target.project.model
-    names = deployment.with_dependencies(model, [service])[1:]
+    names = with_dependencies(model, [service])[1:]
     if names:
         Up(target, target.project, names, build).apply()
-        started = target.scope.run(lambda client: waiting.until_started(client, target, names))
+        started = target.scope.run_light(lambda client: waiting.until_started(client, target, names))
         uses = model["services"][service]["depends_on"]
         awaited = {object_name(name) for name, use in uses.items() if use["condition"] != "service_started"}
         pending = [dependency.name for dependency in started if dependency.key in awaited and not dependency.is_healthy]
         if pending:
-            target.scope.run(lambda client: waiting.until_healthy(client, target, pending, 0))
+            target.scope.run_light(lambda client: waiting.until_healthy(client, target, pending, 0))
 
 
 async def _create(client: Client, target: Target, project: Project, service: str, given: dict[str, Any]) -> Obj:
@@ -190,8 +191,8 @@ def _attach_until_exit(target: Target, pod: Obj, *, terminal: bool) -> int:
                 attach()
         else:
             _in_background(partial(attach, has_output=False))
-            target.scope.run(lambda client: reader.follow(client, [], lambda: waiting.until_exited(client, pod)))
-    return target.scope.run(lambda client: waiting.until_exited(client, pod))
+            target.scope.run_light(lambda client: reader.follow(client, [], lambda: waiting.until_exited(client, pod)))
+    return target.scope.run_light(lambda client: waiting.until_exited(client, pod))
 
 
 def _in_background(work: partial[Any]) -> Future[Any]:

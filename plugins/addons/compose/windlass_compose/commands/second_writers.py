@@ -8,7 +8,7 @@ from windlass import Obj
 from windlass.objects import annotations_of
 from windlass_compose.facts.docker import inspect_existing, run_docker
 from windlass_compose.guard.mounts import data_mounts
-from windlass_compose.guard.writers import NODE_LABEL, Mount, Writer, allowed_names, sharing_of, writer_of
+from windlass_compose.guard.sharing import NODE_LABEL, Mount, Writer, allowed_names, sharing_of, writer_of
 from windlass_compose.markers import IMAGE_PREFIX, SHARES_DATA, SHARES_DATA_WITH
 from windlass_compose.status import WORKLOADS
 from windlass_compose.translation.inputs import Facts, ImageFacts

@@ -8,9 +8,10 @@ from windlass import Obj, WindlassError
 from windlass.apis.resources import JOBS, REPLICASETS
 from windlass.client import Client
 from windlass.objects import annotations_of, get_controller_of, labels_of
-from windlass_compose.commands.deployment import with_dependencies
+from windlass_compose.commands.selection import with_dependencies
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import GATE_WAITING, REVISION, RUNS_ONCE, services_of
+from windlass_compose.names import object_name
 from windlass_compose.rollouts.pods import number_of
 from windlass_compose.status import WORKLOADS, Service, written_name
 from windlass_compose.switches import (
@@ -22,7 +23,6 @@ from windlass_compose.switches import (
     starting,
     waiting_again,
 )
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.succession import job_spec_of
 
 CREATION_LABEL = "windlass.dev/applyset-created"
@@ -40,7 +40,7 @@ def start(target: Target, services: Sequence[Service], repeated: Sequence[Servic
         uid = workload["metadata"]["uid"]
         gate = waiting_again(workload, running, uids)
         if uid in uids and workload["kind"] == "Job":
-            target.scope.run(partial(_recreate_job, job=workload, gate=gate))
+            target.scope.run_light(partial(_recreate_job, job=workload, gate=gate))
         elif service.is_stopped:
             patch(target, workload, starting(workload, running, uids))
         elif uid in uids:

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -14,13 +15,15 @@ from windlass.client import Client
 from windlass.client.manifests import ApplySet
 from windlass.commands import Scope, connection_of, read_files
 from windlass.plugin.formats import FormatRequest
-from windlass_compose import conversion
+from windlass_compose import project_files
+from windlass_compose.format_options import OPTIONS
 from windlass_compose.loading import ComposeError, Project
-from windlass_compose.locking import ProjectLock
 from windlass_compose.markers import PROJECT_LABEL
-from windlass_compose.plugin import OPTIONS
+from windlass_compose.names import namespace_of, object_name
 from windlass_compose.status import RESOURCES, Container, Service, describe
-from windlass_compose.translation.names import namespace_of, object_name
+
+if TYPE_CHECKING:
+    from windlass_compose.locking import ProjectLock
 
 RUN_LABEL = "compose.windlass.dev/run"
 """On the pod of `compose run`, its service."""
@@ -64,7 +67,7 @@ class Target:
     def _find_files(self) -> list[str]:
         start = Path(self.options.get("project-directory", ["."])[-1]).absolute()
         for directory in (start, *start.parents):
-            found = conversion.files_in(directory)
+            found = project_files.files_in(directory)
             if found:
                 return list(map(str, found))
         raise ComposeError(f"no configuration file provided: no compose.yaml in or above {start}; name one with -f")
@@ -72,7 +75,7 @@ class Target:
     @cached_property
     def project(self) -> Project:
         """The loaded files. Raises ComposeError, also if they lack a named service."""
-        project = conversion.load(self.request, self.named)
+        project = project_files.load(self.request, self.named)
         for name in self.named:
             if name not in project.model["services"]:
                 raise ComposeError(f"no such service: {name}")
@@ -113,11 +116,13 @@ class Target:
         return self.cluster.within(self._namespace or namespace_of({"name": self.name}))
 
     @contextmanager
-    def locked(self, names: Sequence[str]) -> Iterator[ProjectLock]:
+    def locked(self, names: Sequence[str]) -> "Iterator[ProjectLock]":
         """Keep other commands from changing the project. `names` are the services on the command line."""
+        from windlass_compose.locking import ProjectLock  # noqa: PLC0415 - a command that only reads needs no event loop
+
         self.named = names
         with ProjectLock(self.scope, self.name, report) as lock:
-            self.scope.run(lock.acquire)
+            self.scope.run_light(lock.acquire)
             yield lock
 
     def objects(self, resources: Iterable[Resource]) -> list[Obj]:

@@ -33,12 +33,14 @@ from windlass_compose.commands.options import (
     wait_timeout_option,
 )
 from windlass_compose.commands.rehearsal import rehearse
+from windlass_compose.commands.selection import changed, with_dependencies
 from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
 from windlass_compose.commands.volume_creation import create_unused_volumes, create_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.locking import ProjectLock
 from windlass_compose.markers import REVISION, SERVICE_LABEL, VOLUME_KEYS, services_of
+from windlass_compose.names import object_name
 from windlass_compose.status import WORKLOADS, Container, Service, recorded_exit_codes
 from windlass_compose.switches import (
     EXIT_CODES,
@@ -49,7 +51,6 @@ from windlass_compose.switches import (
     starting,
     stopped_replicas,
 )
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.storage.identity import volume_keys
 from windlass_compose.translation.succession import revision_of
 
@@ -76,7 +77,7 @@ class Up:
             names = [name for name in self.names if all(service.key != object_name(name) for service in kept)]
             if not names:
                 return
-            before = target.scope.run(lambda client: self._apply(client, lock, names))
+            before = target.scope.run_light(lambda client: self._apply(client, lock, names))
             after = target.services(names)
             if self.starts:
                 self._start(before, after)
@@ -229,7 +230,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
         target.options["renew-anon-volumes"] = named
         given["force_recreate"] = True  # as in Compose, also for a service without such a volume
     if given["prepare"]:
-        target.scope.run(lambda client: rehearse(client, target, project, chosen, build=given["build"]))
+        target.scope.run_light(lambda client: rehearse(client, target, project, chosen, build=given["build"]))
         report(f"Project {target.name} is prepared; no service was changed")
         return
     recreated = []
@@ -254,9 +255,9 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     with finishing():
         up.apply()
         if given["wait"]:
-            target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, given["wait_timeout"]))
+            target.scope.run_light(lambda client: waiting.until_healthy(client, target, chosen, given["wait_timeout"]))
         else:
-            target.scope.run(lambda client: waiting.until_started(client, target, chosen))
+            target.scope.run_light(lambda client: waiting.until_started(client, target, chosen))
 
 
 @click.command("create")
@@ -287,7 +288,7 @@ def _select(project: Project, names: Sequence[str], given: dict[str, Any]) -> tu
     named = list(names or project.model["services"])
     if not named:
         raise ComposeError("no service selected")
-    chosen = named if given["no_deps"] else deployment.with_dependencies(project.model, named)
+    chosen = named if given["no_deps"] else with_dependencies(project.model, named)
     if given["exit_code_from"] not in (None, *chosen):
         raise ComposeError(f"--exit-code-from: no such service: {given['exit_code_from']}")
     return named, chosen
@@ -309,7 +310,7 @@ def _scaled(project: Project, scales: Sequence[str]) -> Project:
         if name not in project.model["services"] or not number.isdecimal():
             raise click.UsageError(f"--scale {name}={number}: use SERVICE=NUMBER, with a service of the project")
         changes[name] = {"scale": int(number)}
-    return deployment.changed(project, changes)
+    return changed(project, changes)
 
 
 def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
@@ -341,7 +342,7 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
             await asyncio.to_thread(lambda: stop(target, target.services(stopped), given["timeout"]))
 
     try:
-        target.scope.run(lambda client: logs.follow(client, earlier, lambda: watch(client)))
+        target.scope.run_light(lambda client: logs.follow(client, earlier, lambda: watch(client)))
     except KeyboardInterrupt:
         report("Stopping. Press Ctrl-C again to leave that to the cluster.")
         stop(target, target.services(stopped), given["timeout"])

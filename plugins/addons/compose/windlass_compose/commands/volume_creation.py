@@ -9,9 +9,9 @@ from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.client import Client
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_compose.commands import deployment, waiting
-from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.docker_holds import until_released
 from windlass_compose.commands.lifecycle import delete_pods
+from windlass_compose.commands.selection import claims_of, with_dependencies
 from windlass_compose.commands.target import RUN_LABEL, Target
 from windlass_compose.conversion import Converter
 from windlass_compose.facts.docker import read_docker
@@ -19,11 +19,11 @@ from windlass_compose.facts.inspection import NOTHING
 from windlass_compose.facts.machine import local_nodes
 from windlass_compose.facts.volumes import docker_name, persistent_volumes
 from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.names import object_name
 from windlass_compose.switches import is_created
 from windlass_compose.translation.docker_facts import runs_docker
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Deployed, Facts
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.storage.identity import claim_name, recorded_name, volume_keys, volume_name
 from windlass_kinds.objects.docker_volumes import CREATES_VOLUMES, DockerVolumeRequest
 from windlass_kinds.objects.volumes import claim_ref
@@ -48,7 +48,7 @@ def create_unused_volumes(target: Target, names: Collection[str], deployed: Coll
     Compose creates them also with --no-deps and --no-recreate. Raises WindlassError.
     """
     model = target.project.model
-    keys = volume_keys(model["services"][name] for name in deployment.with_dependencies(model, names))
+    keys = volume_keys(model["services"][name] for name in with_dependencies(model, names))
     keys -= volume_keys(model["services"][name] for name in deployed)
     missing = _missing_in_docker(target, keys)
     if not missing:
@@ -67,16 +67,16 @@ def create_unused_volumes(target: Target, names: Collection[str], deployed: Coll
         return claim_names
 
     with target.locked(target.named) as lock:
-        _mount_once(target, target.scope.run(apply))
+        _mount_once(target, target.scope.run_light(apply))
         until_released(target, lambda held: held.startswith(HOLDER_PREFIX))
 
 
 def _missing_in_docker(target: Target, keys: Collection[str]) -> set[str]:
     """Return the names of those top-level volumes that belong into this machine's Docker, and are not there."""
-    if not (keys and _has_one_docker_node(target) and target.scope.run(local_nodes)):
+    if not (keys and _has_one_docker_node(target) and target.scope.run_light(local_nodes)):
         return set()
     claims = {claim["metadata"]["name"]: claim for claim in target.scope.items(PERSISTENTVOLUMECLAIMS)}
-    stored = target.scope.run(persistent_volumes)
+    stored = target.scope.run_light(persistent_volumes)
     project = Project(target.project.model, "", None, Facts(Deployed(claims=claims)))
     names = set()
     for key in keys:
@@ -93,9 +93,9 @@ def _mount_once(target: Target, claims: Sequence[str]) -> None:
     """Start a pod that mounts the claims, which makes the node create their volumes, and delete it again."""
     if not claims:
         return
-    pod = target.scope.run(lambda client: client.create(PODS, _holder(target, claims)))
+    pod = target.scope.run_light(lambda client: client.create(PODS, _holder(target, claims)))
     try:
-        target.scope.run(lambda client: waiting.until_running(client, pod))
+        target.scope.run_light(lambda client: waiting.until_running(client, pod))
     finally:
         delete_pods(target, [pod], 0)
 

@@ -14,7 +14,7 @@ from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import wait_until_deleted
 from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of, labels_of
-from windlass_compose.commands.deployment import claims_of
+from windlass_compose.commands.selection import claims_of
 from windlass_compose.commands.target import Target, report
 from windlass_compose.facts.docker import read_docker, run_docker
 from windlass_compose.facts.machine import local_nodes
@@ -29,12 +29,12 @@ from windlass_compose.markers import (
     VOLUME_LABEL,
     services_of,
 )
+from windlass_compose.names import is_anonymous_claim, namespace_of
 from windlass_compose.option_volumes import is_option_volume
 from windlass_compose.status import WORKLOADS, Service
 from windlass_compose.translation.docker_facts import Docker, runs_docker
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Deployed, Facts
-from windlass_compose.translation.names import is_anonymous_claim, namespace_of
 from windlass_compose.translation.storage.identity import claim_name, last_mounts, volume_name
 from windlass_compose.translation.takeover.volumes import PREFIX, SHARED_PREFIX, docker_volume_of, retention_note
 from windlass_kinds.objects.docker_volumes import NAMESPACE_LABEL, NOT_IN_DOCKER, DockerVolumeRequest
@@ -70,7 +70,7 @@ def retire_anonymous(target: Target, services: Sequence[Service]) -> None:
                     f"to use it again, first run `kubectl annotate pvc {name} -n {namespace} {RETIRED}-`"
                 )
 
-    target.scope.run(retire)
+    target.scope.run_light(retire)
 
 
 def record_mounts(target: Target, services: Sequence[Service]) -> None:
@@ -94,7 +94,7 @@ def record_mounts(target: Target, services: Sequence[Service]) -> None:
                 with suppress(NotFoundError, ForbiddenError):  # only a warning depends on it
                     await client.patch(PERSISTENTVOLUMECLAIMS, name, patch, target.scope.namespace)
 
-    target.scope.run(record)
+    target.scope.run_light(record)
 
 
 def warn_of_invisible(target: Target, claims: Sequence[ObjectResult]) -> None:
@@ -114,7 +114,7 @@ def warn_of_invisible(target: Target, claims: Sequence[ObjectResult]) -> None:
 
     if uids:
         with suppress(ForbiddenError):
-            target.scope.run(warn)
+            target.scope.run_light(warn)
 
 
 def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_entire_project: bool) -> None:
@@ -129,8 +129,8 @@ def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_entire_
         report(f"warning: volume {name} is still in use, so it is kept")
     claims = [claim for claim in claims if claim.name not in used]
     deleted = [stored[claim.name] for claim in claims]
-    volumes = target.scope.run(persistent_volumes)
-    target.scope.run(lambda client: _delete(client, claims, deleted, volumes))
+    volumes = target.scope.run_light(persistent_volumes)
+    target.scope.run_light(lambda client: _delete(client, claims, deleted, volumes))
 
     definitions = {
         definition["name"]: definition
@@ -175,7 +175,7 @@ class _Leftovers:
     def __init__(self, target: Target, volumes: Mapping[str, Obj], names: Collection[str]) -> None:
         self._namespace = target.scope.namespace
         self._volumes = volumes
-        self._nodes = target.scope.run(local_nodes)
+        self._nodes = target.scope.run_light(local_nodes)
         self._docker = read_docker(target.name, "", names) if self._nodes else Docker()
         self.kept: set[str] = set()
 

@@ -29,7 +29,7 @@ def wait_command(context: click.Context, names: Sequence[str], *, down_project: 
     services = [service for service in selected if not service.is_stopped]
     if not services:
         raise WindlassError(f'no containers for project "{target.name}"')
-    code = target.scope.run(lambda client: _wait(client, target, services))
+    code = target.scope.run_light(lambda client: _wait(client, target, services))
     if down_project:
         with down_command.make_context("down", ["--remove-orphans"], parent=context) as down:
             down_command.invoke(down)

@@ -5,8 +5,8 @@ from windlass.apis.resources import CONFIGMAPS, DAEMONSETS, DEPLOYMENTS, JOBS, P
 from windlass.client import Client
 from windlass.errors import NotFoundError
 from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.names import object_name
 from windlass_compose.translation.inputs import Deployed
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.storage.record import parse_record, record_name
 
 

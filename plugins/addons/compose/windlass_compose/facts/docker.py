@@ -7,7 +7,8 @@ import json
 import os
 import shutil
 import subprocess
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -30,7 +31,7 @@ DAEMON_SETTINGS = "/etc/docker/daemon.json"
 NO_COMMAND = "the command `docker` is not on the PATH"
 LABEL = "com.docker.compose."
 _ORIGIN_FORMAT = (
-    '{{if not (or (.Label "io.kubernetes.pod.uid") (.Label "windlass.dev/scratch"))}}'
+    '--format={{if not (or (.Label "io.kubernetes.pod.uid") (.Label "windlass.dev/scratch"))}}'
     '{{.ID}} {{.Label "com.docker.compose.project"}} {{.Label "com.docker.compose.project.working_dir"}}'
     "{{end}}"
 )
@@ -101,10 +102,12 @@ def read_docker(project: str, directory: str, volume_names: Collection[str] = ()
         endpoint = run_docker("context", "inspect", "--format={{.Endpoints.docker.Host}}").strip()
         if not endpoint.startswith("unix://"):
             return Docker(read_problem=f"`docker` uses the remote daemon {endpoint}")
-        existing = run_docker("volume", "ls", "--quiet").split()
+        with ThreadPoolExecutor(1) as thread:  # starting `docker` takes longer than the daemon's response
+            listing = thread.submit(run_docker, "ps", "--all", f"--filter=label={LABEL}project", _ORIGIN_FORMAT)
+            existing = run_docker("volume", "ls", "--quiet").split()
     except ComposeError as error:
         return Docker(read_problem=str(error))
-    containers = list(_read_containers(project, directory))
+    containers = list(_read_containers(listing.result().splitlines(), project, directory))
     wanted = {*volume_names, *(name for container in containers for name in container.volumes.values())}
     volumes = {volume.name: volume for volume in _read_volumes(wanted.intersection(existing))}
     user = os.environ.get("SUDO_UID")
@@ -113,9 +116,8 @@ def read_docker(project: str, directory: str, volume_names: Collection[str] = ()
     return Docker(volumes=volumes, containers=containers, has_responded=True, read_problem=read_problem)
 
 
-def _read_containers(project: str, directory: str) -> Iterator[Container]:
-    """Yield the containers in the order of their replicas' numbers."""
-    lines = run_docker("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
+def _read_containers(lines: Iterable[str], project: str, directory: str) -> Iterator[Container]:
+    """Yield a project's containers among the lines of `docker ps`, in the order of their replicas' numbers."""
     # A row has the ID, the project and its directory. The slices also fit the empty lines of `_ORIGIN_FORMAT`.
     rows = (line.split(" ", 2) for line in lines)
     ids = [row[0] for row in rows if row[1:2] == [project] or (directory and row[2:] == [directory])]

@@ -17,9 +17,9 @@ from windlass_compose.facts.inspection import Inspection, inspect_images, inspec
 from windlass_compose.image_names import canonical
 from windlass_compose.loading import ComposeError
 from windlass_compose.markers import IMAGE_PREFIX, services_of
+from windlass_compose.names import object_name
 from windlass_compose.rollouts.pods import is_live, statuses_of
 from windlass_compose.translation.inputs import Deployed, ImageFacts
-from windlass_compose.translation.names import object_name
 
 PULL_POLICIES = {"always": "Always", "missing": "IfNotPresent", "never": "Never"}
 DURATIONS = {

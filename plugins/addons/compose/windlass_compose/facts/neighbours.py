@@ -1,5 +1,6 @@
 """Reads what a project may share names and networks with: this machine's Docker, and the cluster's other projects."""
 
+import asyncio
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -58,14 +59,17 @@ async def read_neighbourhood(client: Client, docker: Docker) -> Neighbourhood:
     if not docker.has_responded:
         return found
     try:
-        networks = run_docker("network", "ls", "--format={{.Name}}\t{{.Driver}}").splitlines()
-        containers = list(_read_containers())
+        drivers, containers = await asyncio.to_thread(lambda: (_read_drivers(), list(_read_containers())))
     except ComposeError as error:
         return replace(found, read_problem=str(error))
-    rows = (line.partition("\t") for line in networks)
-    drivers = {name: driver for name, _, driver in rows}
     nodes = (await client.list(NODES))["items"]
     return replace(found, drivers=drivers, containers=containers, has_other_nodes=len(nodes) > 1)
+
+
+def _read_drivers() -> dict[str, str]:
+    lines = run_docker("network", "ls", "--format={{.Name}}\t{{.Driver}}").splitlines()
+    rows = (line.partition("\t") for line in lines)
+    return {name: driver for name, _, driver in rows}
 
 
 def _read_containers() -> Iterator[Neighbour]:

@@ -12,9 +12,9 @@ from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, balancer_records
 from windlass_compose.facts.machine import local_nodes
 from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, SERVICE_LABEL
+from windlass_compose.names import object_name
 from windlass_compose.translation.docker_facts import Container
 from windlass_compose.translation.inputs import EVERY_ADDRESS, Deployed, HostPort
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.network.ports import Port, published_range
 
 LISTENING_STATES = {"tcp": "0A", "udp": "07"}

@@ -7,8 +7,8 @@ from windlass_compose.facts.machine import find_node, is_privileged
 from windlass_compose.facts.volumes import with_cluster_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import services_of
+from windlass_compose.names import object_name
 from windlass_compose.translation.inputs import Facts
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.selinux import has_label_options
 
 BOOLEANS = {"": None, "true": True, "false": False}

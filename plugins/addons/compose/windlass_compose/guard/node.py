@@ -20,7 +20,8 @@ from windlass.objects import annotations_of
 from windlass_compose.guard import reports, requests
 from windlass_compose.guard.holds import OWNER_LABEL, Holds
 from windlass_compose.guard.mounts import data_mounts, writes_data
-from windlass_compose.guard.writers import NODE_LABEL, OtherWriters, Sharing, allowed_names
+from windlass_compose.guard.sharing import NODE_LABEL, Sharing, allowed_names
+from windlass_compose.guard.writers import OtherWriters
 from windlass_hostlib.docker import DockerEngine
 from windlass_hostlib.workers import GuardedNode
 

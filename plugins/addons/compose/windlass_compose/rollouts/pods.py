@@ -8,6 +8,14 @@ from windlass_kinds.objects.pods import has_failed_for_good
 
 PULL_ERRORS = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
 MAX_DIGITS = 9
+RESTRICTED = {
+    "runAsNonRoot": True,
+    "runAsUser": 65535,
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+    "seccompProfile": {"type": "RuntimeDefault"},
+}
+"""The security context of a pod that runs nothing. Every level of Pod Security allows it."""
 
 
 def service_of(obj: ObjView) -> tuple[str, str]:

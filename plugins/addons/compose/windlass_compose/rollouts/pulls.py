@@ -10,17 +10,10 @@ from windlass import Obj
 from windlass.objects import annotations_of, new_controller_ref
 from windlass_compose.markers import GATE, PULLS_FOR
 from windlass_compose.rollouts.dependencies import Obstacle
-from windlass_compose.rollouts.pods import PULL_ERRORS, is_finished, is_live, state_of, statuses_of
+from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, is_finished, is_live, state_of, statuses_of
 
 NO_COMMAND = "/this-pod-only-pulls-the-image"
 INHERITED = ("imagePullSecrets", "serviceAccountName", "tolerations")
-RESTRICTED = {
-    "runAsNonRoot": True,
-    "runAsUser": 65535,
-    "allowPrivilegeEscalation": False,
-    "capabilities": {"drop": ["ALL"]},
-    "seccompProfile": {"type": "RuntimeDefault"},
-}
 
 
 def pulling_pods(deployment: Obj, pods: Sequence[Obj]) -> Iterator[Obj]:

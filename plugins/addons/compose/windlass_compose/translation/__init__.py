@@ -6,8 +6,8 @@ the specification. The manifests are plain Kubernetes objects. What Kubernetes c
 """
 
 from windlass_compose.markers import SERVICE_LABEL
+from windlass_compose.names import namespace_of, service_label_value
 from windlass_compose.translation.inputs import LocalReader, Translation, TranslationError
-from windlass_compose.translation.names import namespace_of, service_label_value
 from windlass_compose.translation.project import translate
 
 __all__ = [

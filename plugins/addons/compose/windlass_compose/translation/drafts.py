@@ -6,6 +6,7 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
+from windlass_compose.names import object_name
 from windlass_compose.translation.inputs import (
     LATEST_EDITION,
     Edition,
@@ -16,7 +17,6 @@ from windlass_compose.translation.inputs import (
     Storage,
     TranslationError,
 )
-from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
 """A usual service needs about 500, and each port about 15 more."""

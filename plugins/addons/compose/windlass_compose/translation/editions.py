@@ -10,9 +10,9 @@ from collections.abc import Iterable, Sequence
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_compose.markers import EDITION, REVISION, services_of
+from windlass_compose.names import object_name
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import LATEST_EDITION, Edition, Facts
-from windlass_compose.translation.names import object_name
 from windlass_compose.translation.succession import revision_of
 
 

@@ -14,13 +14,13 @@ from collections.abc import Mapping
 from graphlib import CycleError, TopologicalSorter
 
 from windlass import Obj
+from windlass_compose.names import namespace_of
 from windlass_compose.translation.checking import check_keys
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.editions import changed_services, earlier_editions, record_editions
 from windlass_compose.translation.health import add_readiness
 from windlass_compose.translation.images import apply_images, record_images
 from windlass_compose.translation.inputs import Facts, LocalReader, Translation, TranslationError
-from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.groups import find_groups, merge_groups, record_guests
 from windlass_compose.translation.network.networks import add_networks, namespace_manifest

@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from windlass import Obj
 from windlass_compose.markers import WARNINGS, services_of
-from windlass_compose.translation.names import object_name
+from windlass_compose.names import object_name
 
 MAX_WARNINGS = 5
 MAX_LENGTH = 400

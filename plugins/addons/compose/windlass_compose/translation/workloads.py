@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from windlass import Obj
 from windlass.objects import annotations_of, validate_qualified_name
 from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE, REVISION, UNHEALTHY_AFTER, VOLUME_KEYS
+from windlass_compose.names import digest_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command, unhealthy_after_seconds
-from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.process import whole_seconds
 from windlass_compose.translation.restarts import add_restart_limit, job_retries, restart_annotations
 from windlass_compose.translation.storage.identity import volume_keys

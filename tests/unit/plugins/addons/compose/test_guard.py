@@ -18,7 +18,7 @@ from windlass_compose.guard.mounts import writes_data
 from windlass_compose.guard.plan import HoldPlan
 from windlass_compose.guard.reports import CONDITION, warning_of
 from windlass_compose.guard.requests import WANTED_PREFIX, Hold, encode
-from windlass_compose.guard.writers import Mount, Writer, sharing_of
+from windlass_compose.guard.sharing import Mount, Writer, sharing_of
 from windlass_compose.markers import IMAGE_IDS, SERVICE_LABEL
 from windlass_compose.switches import STOPPED
 from windlass_compose.translation import TranslationError, translate

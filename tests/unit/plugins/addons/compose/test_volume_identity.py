@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.compose import model_of, of_kind
 from tests.unit.plugins.addons.compose.test_takeover import ANONYMOUS, STOPPED, applied, docker, volume_of
-from windlass_compose.commands.deployment import claims_of
+from windlass_compose.commands.selection import claims_of
 from windlass_compose.markers import DOCKER_VOLUME, ENDS_WITH_SERVICE, RETAINED, RETIRED
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import Docker, DockerVolume, Namesake

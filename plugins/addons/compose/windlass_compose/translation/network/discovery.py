@@ -25,8 +25,8 @@ from windlass_compose.markers import (
     PROJECT_LABEL,
     UNREADY_FALLBACK,
 )
+from windlass_compose.names import LABEL, SUBDOMAIN
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import LABEL, SUBDOMAIN
 from windlass_compose.translation.network.networks import networks_of
 from windlass_compose.translation.network.ports import Port, declared_ports, service_port
 from windlass_kinds.objects.access import service_name_for

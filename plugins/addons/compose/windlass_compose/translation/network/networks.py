@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass_compose.markers import ADDS_LABELS, NETWORK_PREFIX
+from windlass_compose.names import namespace_of, object_name
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import namespace_of, object_name
 from windlass_compose.translation.network.ports import Port, add_ingress, publish
 
 CLUSTER_DNS = {

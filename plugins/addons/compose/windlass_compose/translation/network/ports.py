@@ -7,9 +7,9 @@ from itertools import chain
 
 from windlass import Obj
 from windlass_compose.markers import EXPOSED_PREFIX, HOLD_SECONDS, HOST_ADDRESS, UNREADY_FALLBACK, WAIT_SECONDS
+from windlass_compose.names import SUBDOMAIN, digest_of
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import EVERY_ADDRESS, HostPort
-from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
 MAX_PORTS = 1000
 ACME = "windlass.dev/tls-acme"

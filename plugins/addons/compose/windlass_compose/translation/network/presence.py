@@ -9,8 +9,8 @@ import re
 
 from windlass import Obj
 from windlass_compose.markers import ADDS_LABELS, DOCKER_GRANT_PREFIX, DOCKER_PRESENCE
+from windlass_compose.names import namespace_of
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.networks import BRIDGE, networks_of
 
 NUMBER = "{}"

@@ -15,8 +15,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from windlass_compose.markers import UNPACK_VOLUMES
+from windlass_compose.names import digest_of
 from windlass_compose.translation.inputs import Kind, LocalFile, LocalTree, Storage
-from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.storage.files import MAX_BYTES, mount_files
 from windlass_compose.translation.storage.sources import Source
 

@@ -9,9 +9,9 @@ import posixpath
 from collections.abc import Mapping, Sequence
 
 from windlass import Obj
+from windlass_compose.names import SUBDOMAIN, digest_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Contents, LocalFile, TranslationError
-from windlass_compose.translation.names import SUBDOMAIN, digest_of
 from windlass_compose.translation.storage.sources import Source, target_of
 
 MAX_BYTES = 700 * 1024

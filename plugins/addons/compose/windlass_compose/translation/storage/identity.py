@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator
 from windlass import Obj
 from windlass.objects import annotations_of, labels_of
 from windlass_compose.markers import DOCKER_VOLUME, LAST_MOUNTS, PROJECT_LABEL, RETIRED, VOLUME_NAME
+from windlass_compose.names import SUBDOMAIN, digest_of, object_name
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
 
 
 def volume_name(project: Project, key: str) -> str:

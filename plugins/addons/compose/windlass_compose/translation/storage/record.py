@@ -9,9 +9,9 @@ from dataclasses import asdict, fields
 
 from windlass import Obj
 from windlass_compose.markers import HOLDS_DATA
+from windlass_compose.names import object_name
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Kind, Storage, TranslationError
-from windlass_compose.translation.names import object_name
 
 KEY = "mounts.json"
 

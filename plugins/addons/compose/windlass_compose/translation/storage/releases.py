@@ -9,9 +9,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
+from windlass_compose.names import digest_of
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Contents, Kind, LocalReader, Storage
-from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.storage.sources import Source
 from windlass_compose.translation.storage.unrecorded import mounts_of
 from windlass_compose.translation.storage.writable_releases import choose_release

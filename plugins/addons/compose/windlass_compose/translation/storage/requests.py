@@ -6,8 +6,8 @@ from dataclasses import replace
 from windlass import Obj
 from windlass.objects import annotations_of
 from windlass_compose.markers import ENDS_WITH_SERVICE, VOLUME_NAME
+from windlass_compose.names import namespace_of
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.storage.identity import volume_name
 from windlass_kinds.objects.docker_volumes import REQUEST, DockerVolumeRequest
 

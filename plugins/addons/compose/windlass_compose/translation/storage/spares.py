@@ -10,8 +10,8 @@ from pathlib import PurePosixPath
 
 from windlass import Obj
 from windlass_compose.markers import SAVED_PATHS, SPARE_VOLUMES
+from windlass_compose.names import digest_of
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import digest_of
 
 
 def add_spares(draft: Draft) -> None:

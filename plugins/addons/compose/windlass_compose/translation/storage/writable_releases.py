@@ -7,8 +7,8 @@ wins.
 import hashlib
 from dataclasses import replace
 
+from windlass_compose.names import digest_of
 from windlass_compose.translation.inputs import LocalReader, Storage
-from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.storage.sources import Source
 
 MAX_COMPARED_BYTES = 32 << 20

@@ -1,9 +1,9 @@
 """Rejects new volumes while this machine's Docker may have their data unseen."""
 
 from windlass_compose.markers import services_of
+from windlass_compose.names import is_anonymous_claim, object_name
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Docker
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.names import is_anonymous_claim, object_name
 
 
 def reject_unseen(project: Project, docker: Docker, claims: list[str]) -> None:

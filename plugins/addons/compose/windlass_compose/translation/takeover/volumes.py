@@ -15,9 +15,9 @@ from itertools import count
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_compose.markers import DOCKER_VOLUME, RETAINED, SHARED_WITH
+from windlass_compose.names import MAX_LENGTH, digest_of, namespace_of
 from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume, Namesake, runs_docker
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import MAX_LENGTH, digest_of, namespace_of
 from windlass_compose.translation.placement import HOSTNAME
 from windlass_compose.translation.storage.identity import (
     anonymous_claim_name,

@@ -9,9 +9,9 @@ from collections import defaultdict
 from windlass import Obj
 from windlass.objects import annotations_of
 from windlass_compose.markers import TRAEFIK
+from windlass_compose.names import digest_of, object_name
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import TranslationError
-from windlass_compose.translation.names import digest_of, object_name
 from windlass_compose.translation.network.ports import ACME, NGINX, add_backend
 from windlass_compose.translation.storage.files import add_secret
 from windlass_compose.translation.traefik.proxy import Proxy, below, is_false, is_proxy, options_of, sections

@@ -5,7 +5,7 @@ import re
 from itertools import product
 from typing import NamedTuple
 
-from windlass_compose.translation.names import SUBDOMAIN
+from windlass_compose.names import SUBDOMAIN
 
 MAX_LENGTH = 4000
 MAX_MATCHES = 100

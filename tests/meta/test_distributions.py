@@ -15,7 +15,7 @@ from tests.support.repository import ROOT
 IMPORT = re.compile(r"^ *(?:from ([\w.]+) import [\w(]|import ([\w.]+)(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 ADDON_OF = {package.name: name for name in NAMES for package in packages_of(ADDONS / name)}
 KUBERNETES = [ROOT / "hostagent", *(folder for folder in ROOT.glob("plugins/*") if folder != ADDONS)]
-TEST_KIT = ("windlass/testing/", "windlass_pytest/", "/templates/", "windlass/typed/mypy_plugin.py")
+TEST_KIT = ("windlass/testing/", "windlass_pytest/", "/templates/", "/testing.py", "windlass/typed/mypy_plugin.py")
 """What runs only in tests and checks, whose libraries are the author's to install."""
 
 
@@ -47,7 +47,9 @@ def settings_of(project):
 
 @pytest.mark.parametrize("name", NAMES)
 def test_an_addons_dependencies_are_the_imported_libraries(name):
-    assert names(project_of(ADDONS / name)["project"]["dependencies"]) == libraries_of(ADDONS / name)
+    project = project_of(ADDONS / name)["project"]
+    optional = [line for lines in project.get("optional-dependencies", {}).values() for line in lines]
+    assert names([*project["dependencies"], *optional]) == libraries_of(ADDONS / name)
 
 
 def test_cores_dependencies_are_the_imported_libraries():

@@ -35,6 +35,11 @@ def dockerd():
         yield daemon
 
 
+def shim_of(dockerd, container_id):
+    pid = dockerd.docker("inspect", "--format={{.State.Pid}}", container_id).strip()
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1]
+
+
 @without("test_root_of_a_user_namespace", "test_another_user_of_a_user_namespace")
 class TestDocker(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
@@ -60,6 +65,32 @@ class TestDocker(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance)
             assert (await driver.container_status(first)).state is ContainerState.EXITED
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
+
+    async def test_a_pod_has_one_shim_since_docker_24(self, driver, dockerd):
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            first = await self.run(driver, sandbox_id, self.container("sleep 600"))
+            await driver.stop_container(first, 0)
+            second = await self.run(driver, sandbox_id, replace(self.container("sleep 600"), attempt=1))
+            shims = {shim_of(dockerd, sandbox_id), shim_of(dockerd, second)}
+        major = int((await driver.status()).version.partition(".")[0])
+        assert len(shims) == (1 if major >= 24 else 2)
+
+    async def test_a_container_outlives_its_sandbox(self, driver):
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            container_id = await self.run(driver, sandbox_id, self.container("sleep 600"))
+            await driver.stop_container(sandbox_id, 0)
+            assert (await driver.exec_sync(container_id, ["echo", "here"], timeout_seconds=60)).output == b"here\n"
+
+    @pytest.mark.parametrize("tty", [False, True])
+    async def test_the_log_file_has_what_the_daemon_sends(self, driver, tty):
+        script = "printf 'a<b>\\r\\n\\377\\000\\n\\n'; printf '%040000d\\n' 0 >&2; seq 300; printf last"
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            container_id = await self.run(driver, sandbox_id, self.container(script, tty=tty))
+            await self.wait_state(driver, container_id, ContainerState.EXITED)
+            read = [line async for line in driver.container_logs(container_id, follow=False)]
+            sent = [line async for line in driver.container_logs(container_id, follow=False, since=1.0)]
+        assert len(read) == 305
+        assert read == sent
 
     async def test_the_sandboxs_process_has_no_capabilities(self, driver):
         text = await self.printed(driver, "busybox grep ^Cap /proc/1/status", sandbox={"share_process_namespace": True})

@@ -18,7 +18,7 @@ from windlass.plugin.interfaces.runtime import (
 )
 from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
 from windlass_runtime import pause
-from windlass_runtime.docker import cdi, selinux
+from windlass_runtime.docker import cdi, selinux, signals
 from windlass_runtime.linux import capabilities, rootfs
 from windlass_runtime.linux.cgroups import cpu_shares
 
@@ -51,6 +51,11 @@ LOG_FILES = 5
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": str(LOG_FILES)}}
 DAEMON_OVERRIDES = {"Init": False, "UsernsMode": "host"}
 """Daemon defaults that must not apply to pods: `init` replaces pid 1, and `userns-remap` makes volumes unreadable."""
+SHIM_GROUP = "io.containerd.runc.v2.group"
+"""With this annotation, a container runs under the shim of the container that it names, as in containerd's own pods.
+
+Docker before 24 ignores annotations, and starts a shim for each container.
+"""
 START_ERROR_CODE = 128
 BAD_WORKING_DIR = re.compile(r"not a directory|the working directory .* is invalid")
 """Docker's errors for a working directory that is relative, a file or below a file."""
@@ -212,6 +217,13 @@ def ulimit(name: str, limits: str) -> dict[str, Any]:
     return {"Name": name, "Soft": int(soft), "Hard": int(hard or soft)}
 
 
+def _annotations(config: ContainerConfig, place: Place) -> dict[str, str]:
+    annotations = dict(config.device_annotations)
+    if place.runtime in signals.RUNC:
+        annotations[SHIM_GROUP] = place.sandbox_id
+    return annotations
+
+
 def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
     """Build a container's HostConfig, which joins its sandbox's network and IPC namespaces."""
     sandbox = f"container:{place.sandbox_id}"
@@ -248,8 +260,8 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
         ]
     if config.cdi:
         host |= cdi.host_fields(config.cdi)
-    if config.device_annotations:
-        host["Annotations"] = dict(config.device_annotations)
+    if annotations := _annotations(config, place):
+        host["Annotations"] = annotations
     if place.runtime:
         host["Runtime"] = place.runtime
     requested = {name: f"{soft}:{hard}" for name, (soft, hard) in config.ulimits.items()}

@@ -35,6 +35,15 @@ def test_limits_become_cgroup_values():
     assert host["NetworkMode"] == "container:sb"
 
 
+@pytest.mark.parametrize(
+    ("runtime", "added"), [("runc", {"io.containerd.runc.v2.group": "sb"}), ("io.containerd.kata.v2", {})]
+)
+def test_only_a_container_of_runc_asks_for_its_sandboxs_shim(runtime, added):
+    config = ContainerConfig("c", 0, "i", device_annotations={"vendor": "x"})
+    host = translate.host_config(config, Place("n", sandbox_id="sb", runtime=runtime))
+    assert host["Annotations"] == {"vendor": "x", **added}
+
+
 def test_no_limits_set_none():
     host = translate.host_config(ContainerConfig("c", 0, "i"), Place("n", 0, sandbox_id="sb"))
     assert not {"Memory", "CpuQuota", "PidsLimit"} & host.keys()

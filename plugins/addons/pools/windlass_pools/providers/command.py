@@ -37,7 +37,10 @@ JOIN_TOKEN = r"[a-z0-9]{6}\.[a-z0-9]{16}"  # noqa: S105
 BASE64 = r"(?:[A-Za-z0-9+/]{60,}\n?)+[A-Za-z0-9+/]*=*"
 """First-boot data that a command has encoded, on one line or on several."""
 HIDDEN = "[hidden]"
-MAX_SHOWN_CHARACTERS = 500
+MAX_SHOWN_CHARACTERS = 350
+"""The controller cuts an error at 500, and the cause is usually at the end."""
+MIN_HIDDEN_CHARACTERS = 4
+"""Hiding shorter lines of the Secret, such as the braces of JSON, would garble the message."""
 MAX_TIMEOUT_SECONDS = 140
 """`create` runs two commands, which together must end within `CALL_SECONDS`."""
 
@@ -147,8 +150,9 @@ def _as_variables(credentials: Mapping[str, str]) -> dict[str, str]:
 
 def _secrets_pattern(credentials: Mapping[str, str]) -> re.Pattern[str]:
     """Return a pattern for join tokens, and for each line of the Secret."""
-    lines = {line.strip() for value in credentials.values() for line in value.splitlines() if line.strip()}
-    longest_first = sorted(lines, key=len, reverse=True)
+    lines = {line.strip() for value in credentials.values() for line in value.splitlines()}
+    secret_lines = [line for line in lines if len(line) >= MIN_HIDDEN_CHARACTERS]
+    longest_first = sorted(secret_lines, key=len, reverse=True)
     return re.compile("|".join([JOIN_TOKEN, *map(re.escape, longest_first), BASE64]))
 
 
@@ -158,6 +162,6 @@ def _write_private(directory: Path, contents: Mapping[str, str]) -> dict[str, st
     for name, text in contents.items():
         path = directory / name
         path.touch(mode=0o600)
-        path.write_text(text, encoding="utf-8")
+        path.write_bytes(text.encode(errors="surrogateescape"))  # a Secret may be binary
         paths[name] = str(path)
     return paths

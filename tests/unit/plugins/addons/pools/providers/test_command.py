@@ -118,6 +118,12 @@ def test_the_secret_is_in_variables_and_files(build, out):
     assert out.read_text() == "a\n\nb"
 
 
+def test_a_binary_secret_reaches_its_file(build, out):
+    credentials = {"keytab": b"\0\xff\r\n".decode(errors="surrogateescape")}
+    build(credentials, delete='cp "$POOL_SECRET_DIR/keytab" "$OUT"').delete("one")
+    assert out.read_bytes() == b"\0\xff\r\n"
+
+
 def test_the_managers_variables_are_not_inherited(build, out, monkeypatch):
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "the manager's")
     build(delete='env >"$OUT"').delete("one")

@@ -8,3 +8,15 @@ SECRET_NAMESPACE = "kube-system"  # noqa: S105
 POOL_LABEL = "pools.windlass.dev/pool"
 """On a Node, the name of its pool."""
 FINALIZER = "pools.windlass.dev/machines"
+KEEP_ANNOTATION = "pools.windlass.dev/keep"
+"""On a Node, `true` keeps its machine."""
+CLUSTER_ANNOTATION = "pools.windlass.dev/cluster"
+"""On the namespace kube-system of a drill: the identifier that new pools use in place of that namespace's UID."""
+NODE_EXPECTED = "NodeExpected"
+"""The condition of a pod or a queued Job that a pool's machine could run. It is true if one is starting."""
+SCHEDULER_PLUGIN = "Pools"
+
+
+def secret_finalizer(pool: str) -> str:
+    """Return the finalizer that keeps a pool's credentials until its machines are deleted."""
+    return f"pools.windlass.dev/pool-{pool}"

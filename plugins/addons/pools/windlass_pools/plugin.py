@@ -4,11 +4,14 @@ from collections.abc import Sequence
 from pkgutil import resolve_name
 from typing import Any, ClassVar
 
-from windlass import hookimpl
+from windlass import ControllerRegistration, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
+from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass_pools import provider
+from windlass_pools.names import PLUGIN, SCHEDULER_PLUGIN
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.5.0"
+windlass_minimum_version = "0.6.0"
 
 
 class _Hooks:
@@ -26,3 +29,40 @@ def add_hooks(pluginmanager: Any) -> None:
 def register_kinds() -> Sequence[Any]:
     """Register MachinePool."""
     return [resolve_name("windlass_pools.schemas:KIND")]
+
+
+@hookimpl
+def register_controllers() -> Sequence[ControllerRegistration]:
+    """Register the controller."""
+    relay = _Hooks.relay
+
+    def registrations() -> list[provider.ProviderRegistration]:
+        return [registration for result in relay.register_machine_providers() for registration in result]
+
+    def build(context: Any) -> Any:
+        return resolve_name("windlass_pools.controller:PoolController")(context, registrations)
+
+    return [ControllerRegistration("pools", build)]
+
+
+@hookimpl
+def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
+    """Register the plugin through which the controller asks the scheduler."""
+    return [
+        SchedulerPluginRegistration(SCHEDULER_PLUGIN, lambda _options: resolve_name("windlass_pools.trials:Trials")())
+    ]
+
+
+@hookimpl(optionalhook=True)
+def register_diagnosis_checks() -> Sequence[Any]:
+    """Register the checks of pools, and of the work that waits for one."""
+    return list(resolve_name("windlass_pools.checks:CHECKS"))
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a restore from losing machines, and a drill from touching any."""
+    steps = {step: f"windlass_pools.restoring:{step}" for step in ("keep", "forget_machines", "silence")}
+    return [
+        RestoreRules(PLUGIN, keep=steps["keep"], forget_machines=steps["forget_machines"], silence=steps["silence"])
+    ]

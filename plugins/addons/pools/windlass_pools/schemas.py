@@ -1,5 +1,6 @@
 """The kind MachinePool."""
 
+import re
 from collections.abc import Iterator
 
 from windlass import Obj
@@ -7,6 +8,7 @@ from windlass.kinds import (
     AGE,
     AnyValue,
     ApiObject,
+    Bool,
     Column,
     FieldError,
     Int,
@@ -18,12 +20,22 @@ from windlass.kinds import (
     Quantity,
     Str,
     Strategy,
+    Time,
+    immutable,
     invalid,
+    required,
 )
-from windlass_pools.names import POOLS
+from windlass.objects import compare_quantities, is_being_deleted, is_extended, validate_qualified_name
+from windlass_pools.machines import Phase
+from windlass_pools.names import POOL_LABEL, POOLS
 
 MAX_NAME_LENGTH = 40
 MAX_MACHINES = 500
+MAX_QUANTITY = "1Pi"
+STANDARD_RESOURCES = ("cpu", "memory", "ephemeral-storage", "pods")
+RESERVED_LABELS = (POOL_LABEL, "kubernetes.io/hostname", "node-role.kubernetes.io/control-plane")
+RESERVED_OPTIONS = ("--node-name", "--token", "--token-file", "--control-plane", "--foreground")
+LABEL_VALUE = re.compile(r"([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?", re.ASCII)
 
 
 class ProviderSpec(ObjectSchema):
@@ -32,6 +44,7 @@ class ProviderSpec(ObjectSchema):
     name = Str("The provider, such as `command` or `ec2`.", required=True)
     settings = MapOf("The provider's own settings.", AnyValue("A setting."))
     secret_name = Str("A Secret in `kube-system`, whose contents the provider gets as its credentials.")
+    list_delay_seconds = Int("How long a new machine may be missing from the provider's list.", default=60, minimum=0)
 
 
 class PoolTaint(ObjectSchema):
@@ -54,14 +67,40 @@ class PoolSpec(ObjectSchema):
     labels = MapOf("The labels of each Node.", Str(""))
     taints = ListOf("The taints of each Node.", PoolTaint)
     idle_seconds = Int("How long a machine must be unneeded before it is deleted.", default=600, minimum=0)
-    join_timeout_seconds = Int("How long a machine may take to become ready.", default=600, minimum=10)
+    join_timeout_seconds = Int(
+        "How long a machine may take to become ready.", default=600, minimum=10, maximum=24 * 3600
+    )
     join_options = ListOf("More arguments of `windlass join`, such as `--runtime=process`.", Str("An argument."))
+    paused = Bool("Whether the pool neither creates machines nor begins to delete any.")
+
+
+class MachineStatus(ObjectSchema):
+    """A machine that exists or may exist."""
+
+    name = Str("Its name, and that of its Node.", required=True)
+    phase = Str("How far it has come.", enum=tuple(phase.value for phase in Phase), required=True)
+    message = Str("What it waits for, or why it stays or goes.")
+    created = Time("When it was added to this list.", required=True)
+    idle_since = Time("Since when nothing has needed it.")
+    settle_seconds = Int("From this age on, it does not exist if the provider does not list it.")
+    shape = Str("A hash of the spec with which it was created.")
+    has_token = Bool("Whether its join token may still exist.")
+    is_create_over = Bool("Whether the provider's `create` is known to have ended.")
+    was_cordoned = Bool("Whether its Node was cordoned before the pool began to drain it.")
 
 
 class PoolStatus(ObjectSchema):
     """The machines of a pool."""
 
-    error = Str("The last failure.")
+    observed_generation = Int("The generation of the spec that the controller has read.")
+    cluster = Str("The identifier of the cluster, with which the provider marks the machines.")
+    machines = ListOf("The machines. Each counts against the maximum.", MachineStatus)
+    error = Str("What is wrong with the provider now.")
+    failure = Str("Why the last machine has failed to start.")
+    failures = Int("How many attempts in a row have failed.")
+    failure_time = Time("When the last one failed.")
+    secret_name = Str("The Secret that has the pool's finalizer.")
+    is_empty = Bool("Whether the pool is deleted and its last machine is gone.")
 
 
 class MachinePool(ApiObject):
@@ -71,20 +110,95 @@ class MachinePool(ApiObject):
     status = Nested("The machines that exist.", PoolStatus)
 
 
+def _count(pool: Obj, *phases: Phase) -> int:
+    return sum(machine["phase"] in phases for machine in (pool.get("status") or {}).get("machines") or ())
+
+
+def _state(pool: Obj) -> str:
+    status = pool.get("status") or {}
+    if is_being_deleted(pool):
+        staying = (
+            f"{one['name']} stays: {one.get('message')}"
+            for one in status.get("machines") or ()
+            if one["phase"] == Phase.RUNNING
+        )
+        return "Deleting: " + (status.get("error") or next(staying, "waits for its machines to be deleted"))
+    return "Paused" if pool["spec"].get("paused") else str(status.get("error") or status.get("failure") or "OK")
+
+
 class PoolStrategy(Strategy):
-    """Checks the limits."""
+    """Rejects what a Node or `windlass join` would reject only after a machine was paid for."""
 
     has_generation = True
-    columns = (Column("Maximum", lambda pool, _: pool["spec"]["maximum"], "integer"), AGE)
+    columns = (
+        Column("Provider", lambda pool, _: pool["spec"]["provider"]["name"]),
+        Column("Min", lambda pool, _: pool["spec"]["minimum"], "integer"),
+        Column("Max", lambda pool, _: pool["spec"]["maximum"], "integer"),
+        Column("Starting", lambda pool, _: _count(pool, Phase.CREATING, Phase.STARTING), "integer"),
+        Column("Running", lambda pool, _: _count(pool, Phase.RUNNING), "integer"),
+        Column("Leaving", lambda pool, _: _count(pool, Phase.DRAINING, Phase.DELETING), "integer"),
+        AGE,
+        Column("Status", lambda pool, _: _state(pool)),
+    )
+
+    def check_name(self, name: str) -> list[str]:
+        """Return why a name is invalid. It begins each machine's host name."""
+        if len(name) > MAX_NAME_LENGTH or "." in name:
+            return [f"must be no more than {MAX_NAME_LENGTH} characters, without a dot"]
+        return super().check_name(name)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Return the mistakes in a pool."""
-        return list(_mistakes(obj["spec"]))
+        spec = obj["spec"]
+        return [*_limit_mistakes(spec), *_resource_mistakes(spec["resources"]), *_node_mistakes(spec)]
+
+    def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
+        """Keep the provider, because another one could not delete the machines."""
+        return immutable("spec.provider.name", new["spec"]["provider"]["name"], old["spec"]["provider"]["name"])
 
 
-def _mistakes(spec: Obj) -> Iterator[FieldError]:
+def _limit_mistakes(spec: Obj) -> Iterator[FieldError]:
     if spec["minimum"] > spec["maximum"]:
         yield invalid("spec.minimum", spec["minimum"], "must not exceed the maximum")
+    for index, option in enumerate(spec.get("joinOptions") or ()):
+        if option.partition("=")[0] in RESERVED_OPTIONS:
+            yield invalid(f"spec.joinOptions[{index}]", option, "cannot be used for a pool's machines")
+
+
+def _resource_mistakes(resources: Obj) -> Iterator[FieldError]:
+    for name in ("cpu", "memory"):
+        if name not in resources:
+            yield required(f"spec.resources[{name}]", "the pool must know what fits on a machine before it has one")
+    for name, quantity in resources.items():
+        is_device = is_extended(name) and not validate_qualified_name(name)
+        if name not in STANDARD_RESOURCES and not name.startswith("hugepages-") and not is_device:
+            hint = f"must be {', '.join(STANDARD_RESOURCES)} or an extended resource such as nvidia.com/gpu"
+            yield invalid(f"spec.resources[{name}]", name, hint)
+        if compare_quantities(quantity, "0") < 0 or compare_quantities(quantity, MAX_QUANTITY) > 0:
+            yield invalid(f"spec.resources[{name}]", quantity, f"must be from 0 to {MAX_QUANTITY}")
+
+
+def _node_mistakes(spec: Obj) -> Iterator[FieldError]:
+    for key, value in (spec.get("labels") or {}).items():
+        yield from _pair_mistakes(f"spec.labels[{key}]", key, value)
+        if key in RESERVED_LABELS:
+            yield invalid(f"spec.labels[{key}]", key, "is set by Windlass")
+    seen = set()
+    for index, taint in enumerate(spec.get("taints") or ()):
+        path = f"spec.taints[{index}]"
+        yield from _pair_mistakes(path, taint["key"], taint.get("value", ""))
+        if (taint["key"], taint["effect"]) in seen:
+            yield invalid(path, taint["key"], "another taint has this key and effect")
+        seen.add((taint["key"], taint["effect"]))
+
+
+def _pair_mistakes(path: str, key: str, value: str) -> Iterator[FieldError]:
+    for problem in validate_qualified_name(key):
+        yield invalid(path, key, problem)
+    if not LABEL_VALUE.fullmatch(value):
+        yield invalid(
+            path, value, "must be up to 63 letters, digits, '-', '_' or '.', with a letter or digit at each end"
+        )
 
 
 KIND = KindDefinition.of(POOLS, MachinePool, strategy=PoolStrategy(), subresources=("status",))

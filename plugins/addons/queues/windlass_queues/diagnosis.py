@@ -7,7 +7,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import JOBS, PODS
 from windlass.errors import WindlassError
-from windlass.objects import find_condition
+from windlass.objects import find_condition, is_condition_true
 from windlass_diagnosis import Check, Problem
 from windlass_queues.jobs import admission_of, is_finishing
 from windlass_queues.names import QUEUES, Reason, queue_name
@@ -29,7 +29,7 @@ SETTLE_SECONDS = 3.0
 
 async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
     """Yield a warning for a Job that waits for its turn, and an error for one that cannot start."""
-    if queue_name(job) is None or is_finishing(job):
+    if queue_name(job) is None or is_finishing(job) or _expects_node(job):
         return
     condition = admission_of(job)
     reason = condition.get("reason", "")
@@ -49,8 +49,13 @@ async def examine_pod(pod: Obj, _cluster: Any) -> AsyncIterator[Problem]:
     """Yield the same for a pod that is queued by itself."""
     condition = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
     queued = recorded_wait(condition)
-    if queued and not pod["spec"].get("nodeName"):
+    if queued and not pod["spec"].get("nodeName") and not _expects_node(pod):
         yield _problem("pod", queued.reason, queued.message)
+
+
+def _expects_node(obj: Obj) -> bool:
+    """Return whether an autoscaler starts a machine for a Job or a pod. It reports that wait itself."""
+    return is_condition_true((obj.get("status") or {}).get("conditions"), "NodeExpected")
 
 
 def _problem(kind: str, reason: str, message: str) -> Problem:

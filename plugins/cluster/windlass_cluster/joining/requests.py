@@ -10,7 +10,7 @@ from windlass.apiserver.context import Server
 from windlass.auth.pki import certificate_key_hash
 from windlass.cli.local.datadir import DataDir
 from windlass.client import Client
-from windlass.errors import BadRequestError, ConfigError, UnavailableError
+from windlass.errors import BadRequestError, ConfigError
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE, PATTERN, new_token, token_secret
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.joining.bootstrap import cluster_info
@@ -50,12 +50,11 @@ def _requested_token(request: object) -> Token:
 async def _invite_without_record(client: Client, token: Token, server: Server) -> list[str]:
     """Serve a cluster that `up` has not started, such as the test kit's. Its network's settings are unknown."""
     await check_joins_are_served(client)
-    subsets = (server.reader.get("endpoints", "default", "kubernetes") or {}).get("subsets")
-    if not subsets:
-        raise UnavailableError("no machine can join, because the Endpoints default/kubernetes list no API server")
-    address = subsets[0]["addresses"][0]["ip"]
+    address = server.settings.host
+    if not address:
+        raise ConfigError("the API server does not know its own address; start it with --advertise-address")
     host = f"[{address}]" if ":" in address else address
-    url = f"https://{host}:{subsets[0]['ports'][0]['port']}"
+    url = f"https://{host}:{server.settings.port}"
     authority = await asyncio.to_thread(Path(server.settings.pki_dir, "ca.crt").read_bytes)
     assert token.ttl is not None
     await client.create(

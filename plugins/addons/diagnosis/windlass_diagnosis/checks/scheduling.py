@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
-from windlass.objects import annotations_of, find_condition, labels_of
+from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
 from windlass_diagnosis.checks.capacity import insufficient
 from windlass_diagnosis.checks.claims import has_lost_volume
 from windlass_diagnosis.checks.device_claims import device_problem, may_be_incidental, split_reasons
@@ -22,6 +22,8 @@ ATTEMPT_SECONDS = 5.0
 NODE_START_SECONDS = 20.0
 BACKLOG_SECONDS = 120.0
 """How long the default scheduler may take to get to a pod."""
+NODE_EXPECTED = "NodeExpected"
+"""An autoscaler sets this condition while it starts a machine for the pod, and reports that wait itself."""
 _INSUFFICIENT = re.compile(r"Insufficient ([\w./-]*\w)")
 _TAINT = re.compile(r"untolerated taint \{([^:}]+):")
 _NO_VOLUME = "didn't find available persistent volumes to bind"
@@ -34,6 +36,8 @@ async def unscheduled(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -
     if condition is None:
         return _ignored(pod, cluster.age(pod))
     if condition.get("reason") not in ("Unschedulable", "SchedulerError") or cluster.age(pod) < ATTEMPT_SECONDS:
+        return []
+    if is_condition_true(pod["status"].get("conditions"), NODE_EXPECTED):
         return []
     message = condition.get("message", "").partition(" preemption:")[0]
     evidence = [f"pod {pod['metadata']['name']}: {message}"]

@@ -1,0 +1,130 @@
+"""The reasons for which a machine must not be deleted: work that cannot move, and data that only it has. Pure."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from windlass import Obj, ObjView
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_condition_true, labels_of
+from windlass_kinds.objects.volumes import awaited_uploads, claim_ref, claims_of, fits_node, node_terms, unsent_writes
+from windlass_kinds.objects.workloads import covers
+from windlass_pools.names import KEEP_ANNOTATION
+from windlass_pools.nodes import HOSTNAME, is_ready
+
+CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
+MIRROR = "kubernetes.io/config.mirror"
+SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+RUN = "windlass.dev/run"
+RUN_FETCHED = "windlass.dev/run-fetched"
+RUN_KEEP = "windlass.dev/run-keep"
+
+
+def has_ended(pod: ObjView) -> bool:
+    """Return whether a pod no longer uses its node."""
+    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+
+
+def is_daemon(pod: ObjView) -> bool:
+    """Return whether a pod exists only because its node does."""
+    return (get_controller_of(pod) or {}).get("kind") == "DaemonSet" or MIRROR in annotations_of(pod)
+
+
+def key_of(obj: ObjView) -> str:
+    """Return `NAMESPACE/NAME` of an object."""
+    return f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Contents:
+    """What is on one machine, whose `node` may be missing. `volumes` and `claims` may include other machines'."""
+
+    name: str
+    node: ObjView | None
+    pods: Sequence[Obj]
+    volumes: Sequence[Obj]
+    claims: Sequence[Obj]
+    budgets: Sequence[Obj]
+    find_job: Callable[[str, str], ObjView | None]
+
+    def hold(self) -> str:
+        """Return why the machine cannot be drained and deleted now, or ''."""
+        return next(self._holds(), "")
+
+    def remains(self) -> str:
+        """Return why the machine cannot be deleted as it is, or ''. After a drain, nothing may be left."""
+        left = (f"pod {key_of(pod)} is still on it" for pod in self.workload())
+        return self.hold() or next(left, "")
+
+    def workload(self) -> list[Obj]:
+        """Return the pods that would need another node."""
+        return [pod for pod in self.pods if not (is_daemon(pod) or has_ended(pod) or is_being_deleted(pod))]
+
+    def fetched_claims(self) -> list[Obj]:
+        """Return the claims of finished runs on this machine, whose submitters have all their files."""
+        return [claim for claim in map(self._fetched_claim, self._local_volumes()) if claim]
+
+    def _holds(self) -> Iterator[str]:
+        if self.node and annotations_of(self.node).get(KEEP_ANNOTATION) == "true":
+            yield f"its Node has the annotation {KEEP_ANNOTATION}"
+        if self.node and CONTROL_PLANE in labels_of(self.node):
+            yield "it is a control plane"
+        for pod in self.pods:
+            reason = self._pod_hold(pod)
+            if reason:
+                yield f"pod {key_of(pod)} {reason}"
+        for claim in self.claims:
+            if self.name in unsent_writes(claim):
+                yield f"it has files of claim {key_of(claim)} that are not uploaded yet"
+        for volume in self._local_volumes():
+            if not self._fetched_claim(volume):
+                claim = claim_ref(volume)
+                owner = f" of claim {claim.get('namespace')}/{claim.get('name')}" if claim else ""
+                yield f"it has the volume {volume['metadata']['name']}{owner}"
+
+    def _pod_hold(self, pod: ObjView) -> str:
+        if awaited_uploads(pod):
+            return "waits for its files to be uploaded"
+        if is_daemon(pod) or has_ended(pod):
+            return ""
+        if is_being_deleted(pod):
+            # On a node that is down, a pod terminates for ever. That node cannot report what it has not uploaded.
+            return "is terminating" if is_ready(self.node) or any(claims_of(pod)) else ""
+        return next(self._reasons_to_stay(pod), "")
+
+    def _reasons_to_stay(self, pod: ObjView) -> Iterator[str]:
+        if get_controller_of(pod) is None:
+            yield "has no controller that would replace it"
+        if pod["spec"].get("restartPolicy", "Always") != "Always":
+            yield "has not finished"
+        if any("emptyDir" in volume or "hostPath" in volume for volume in pod["spec"].get("volumes") or ()):
+            yield "has files in an emptyDir or hostPath volume"
+        if annotations_of(pod).get(SAFE_TO_EVICT) == "false":
+            yield f"has the annotation {SAFE_TO_EVICT}: false"
+        if not is_ready(self.node):
+            yield "cannot be stopped, because the Node is not ready"
+        for budget in self.budgets:
+            if covers(budget, pod) and not (budget.get("status") or {}).get("disruptionsAllowed"):
+                yield f"is protected by the disruption budget {budget['metadata']['name']}"
+
+    def _local_volumes(self) -> Iterable[Obj]:
+        """Return the used volumes that are tied to this machine's name. One that is tied to a zone outlives it."""
+        labels = {**(labels_of(self.node) if self.node else {}), HOSTNAME: self.name}
+        node = {"metadata": {"name": self.name, "labels": labels}}
+        renamed = {key: "" if value == self.name else value for key, value in labels.items()}
+        twin = {"metadata": {"name": "", "labels": renamed}}
+        for volume in self.volumes:
+            is_used = (volume.get("status") or {}).get("phase") != "Available"
+            is_on_disk = "local" in volume["spec"] or "hostPath" in volume["spec"]
+            is_reachable = node_terms(volume) is not None and fits_node(volume, node)
+            if is_used and is_reachable and (is_on_disk or not fits_node(volume, twin)):
+                yield volume
+
+    def _fetched_claim(self, volume: ObjView) -> Obj | None:
+        uid = claim_ref(volume).get("uid")
+        claim = next((claim for claim in self.claims if claim["metadata"]["uid"] == uid), None)
+        if claim is None or volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete":
+            return None
+        job = self.find_job(claim["metadata"]["namespace"], labels_of(claim).get(RUN, ""))
+        if job is None or RUN_FETCHED not in annotations_of(job) or RUN_KEEP in annotations_of(job):
+            return None
+        conditions = (job.get("status") or {}).get("conditions")
+        return claim if is_condition_true(conditions, "Complete") or is_condition_true(conditions, "Failed") else None

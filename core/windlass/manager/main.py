@@ -89,6 +89,7 @@ def build_manager(
             "no_scheduler", hint="no loaded plugin registers a scheduler, so this manager will not schedule pods"
         )
     metrics_sources = plugins.build_all(hookspecs.register_metrics_sources, {"client": client, "clock": clock})
+    solvers = plugins.build_all(hookspecs.register_challenge_solvers, {"client": client, "clock": clock})
     plugins.check_required()
     sections = {owned.value.name: plugins.section(owned.owner) for owned in controllers}
     settings = options.controller_settings
@@ -102,6 +103,7 @@ def build_manager(
             timing=options.timing,
             root_ca=cluster_authority(options.kubeconfig),
             metrics_sources=metrics_sources,
+            challenge_solvers=solvers,
         ),
         controllers=[owned.value for owned in controllers],
         schedulers=schedulers,

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from windlass.aio import first
 from windlass.client.client import Client
@@ -20,6 +20,9 @@ from windlass.errors import WindlassError
 from windlass.manager.supervision import Supervisor
 from windlass.plugin.interfaces.controller import ControllerContext, ControllerRegistration
 from windlass.plugin.interfaces.metrics import MetricsSource
+
+if TYPE_CHECKING:
+    from windlass.plugin.interfaces.challenges import ChallengeSolver
 
 LEASE_NAMESPACE = "kube-system"
 LEASE_NAME = "windlass-manager"
@@ -37,6 +40,7 @@ class ManagerConfig:
     timing: ElectionTiming = field(default_factory=ElectionTiming)
     root_ca: str = ""
     metrics_sources: Mapping[str, MetricsSource] = field(default_factory=dict)
+    challenge_solvers: "Mapping[str, ChallengeSolver]" = field(default_factory=dict)
 
 
 class Manager:
@@ -105,7 +109,14 @@ class Manager:
         config = self._config
         section = config.controller_config.get(registration.name, {})
         context = ControllerContext(
-            client, informers, recorder, self._clock, section, config.root_ca, config.metrics_sources
+            client,
+            informers,
+            recorder,
+            self._clock,
+            section,
+            config.root_ca,
+            config.metrics_sources,
+            config.challenge_solvers,
         )
         controller = registration.build(context)
         events = asyncio.get_running_loop().create_task(recorder.run())

@@ -11,6 +11,7 @@ _HOOKS: Mapping[type[contexts.DriverContext], Sequence[Callable[[], object]]] = 
     contexts.HttpContext: [hookspecs.register_routes, hookspecs.register_middleware],
     contexts.SchedulerContext: [hookspecs.register_schedulers],
     contexts.MetricsContext: [hookspecs.register_metrics_sources],
+    contexts.SolverContext: [hookspecs.register_challenge_solvers],
     contexts.PrerequisitesContext: [hookspecs.register_prerequisites],
     contexts.NodeContext: [
         hookspecs.register_runtimes,

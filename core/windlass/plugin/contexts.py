@@ -132,6 +132,15 @@ class MetricsContext(DriverContext):
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
+class SolverContext(DriverContext):
+    """The context of `register_challenge_solvers`."""
+
+    client: "Client"
+    """An API client with the manager's permissions."""
+    clock: Clock
+
+
+@dataclass(kw_only=True, eq=False, repr=False)
 class NodeContext(DriverContext):
     """The context of every hook that runs in the host agent."""
 

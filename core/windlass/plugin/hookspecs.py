@@ -255,6 +255,16 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 
 
 @hookspec
+def register_challenge_solvers() -> Sequence[DriverRegistration]:
+    """Return `ChallengeSolver` builders, which answer DNS-01 for the built-in ACME client. Runs in the manager.
+
+    The first solver that accepts a host validates it. `build` receives a `SolverContext`.
+
+    Example: `plugins/addons/dns`.
+    """
+
+
+@hookspec
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent.
 

@@ -1,6 +1,7 @@
 """The rows of the hooks that run in the manager. The unrelated work is the scheduling of a pod."""
 
 import asyncio
+from dataclasses import replace
 from types import SimpleNamespace
 
 from tests.support.containment.cells import row
@@ -8,10 +9,21 @@ from tests.support.containment.servers import managing
 from tests.support.waiting import eventually
 from tests.support.workloads import core, workload
 from windlass import ControllerRegistration, DriverRegistration
-from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, NODES, PODS, SERVICEACCOUNTS
+from windlass.apis.resources import (
+    CONFIGMAPS,
+    DEPLOYMENTS,
+    HORIZONTALPODAUTOSCALERS,
+    INGRESSCLASSES,
+    INGRESSES,
+    NODES,
+    PODS,
+    SERVICEACCOUNTS,
+)
 from windlass.client import KeyedLoop, own_key
 from windlass.operators import Operator
 from windlass.plugin.interfaces.scheduler import SUCCESS, SchedulerPluginRegistration
+from windlass_network.acme.controller import AcmeController
+from windlass_network.ingress.model import CONTROLLER
 
 NO_RESULT = ("wrong-type",)
 CAPACITY = {"cpu": "4", "memory": "4Gi", "pods": "10"}
@@ -171,6 +183,31 @@ async def pre_bind(cell):
         await cell.expect_named()
         await assert_schedules(server)
         assert await node_of(server, "bad") is None
+
+
+@row("register_challenge_solvers")
+async def challenge_solver(cell):
+    async def accepted_hosts(_namespace, _hosts):
+        return await cell.misbehave_async()
+
+    registration = DriverRegistration("bad", lambda _context: SimpleNamespace(accepted_hosts=accepted_hosts))
+    metadata = {"name": "web", "annotations": {"windlass.dev/tls-acme": "true"}}
+    tls = [{"hosts": ["*.a.example"], "secretName": "tls"}]
+    spec = {"ingressClassName": "nginx", "rules": [{"host": "*.a.example"}], "tls": tls}
+    ingress_class = {"metadata": {"name": "nginx"}, "spec": {"controller": CONTROLLER}}
+
+    def build_client(context):
+        return AcmeController(replace(context, config={"directory": "https://127.0.0.1:1/directory"}))
+
+    hooks = {
+        "register_challenge_solvers": lambda: [registration],
+        "register_controllers": lambda: [ControllerRegistration("client", build_client)],
+    }
+    async with managing(cell, ["client"], **hooks) as server:
+        await server.client.create(INGRESSCLASSES, ingress_class)
+        await server.client.create(INGRESSES, {"metadata": metadata, "spec": spec}, "default")
+        await cell.expect_named()
+        await assert_schedules(server)
 
 
 @row("register_metrics_sources")

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from windlass.client.informer import InformerFactory
     from windlass.client.recorder import EventRecorder
     from windlass.clock import Clock
+    from windlass.plugin.interfaces.challenges import ChallengeSolver
     from windlass.plugin.interfaces.metrics import MetricsSource
 
 
@@ -27,6 +28,7 @@ class ControllerContext:
     - `config`: the plugin's validated configuration section.
     - `root_ca`: the cluster's CA certificate in PEM, or '' if it is unknown.
     - `metrics_sources`: the sources that plugins registered, by name.
+    - `challenge_solvers`: the solvers of DNS-01 challenges that plugins registered, by name.
     """
 
     client: "Client"
@@ -36,6 +38,7 @@ class ControllerContext:
     config: Mapping[str, Any] = field(default_factory=dict)
     root_ca: str = ""
     metrics_sources: "Mapping[str, MetricsSource]" = field(default_factory=dict)
+    challenge_solvers: "Mapping[str, ChallengeSolver]" = field(default_factory=dict)
 
 
 class Controller(Protocol):

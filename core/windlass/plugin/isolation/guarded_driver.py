@@ -28,9 +28,10 @@ OPEN_ENDED = frozenset(
         "pull_image",
         "import_images",
         "unpack_image",
+        "present_challenges",
     }
 )
-"""Methods that are never slow: they last as long as a user's command, a grace period or a transfer."""
+"""Methods that are never slow: they last as long as a user's command, a grace period, a transfer or a DNS change."""
 POLLED = frozenset({"status", "degradations", "runtime_features", "container_stats", "list_images", "list_containers"})
 """Methods that their callers cancel before they count as slow. Without a record, a hang there would name no plugin."""
 POLL_SECONDS = 4.5

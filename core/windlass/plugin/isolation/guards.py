@@ -53,6 +53,7 @@ def _metrics_source(source: Any, calls: PluginCalls, name: str) -> Any:
 _IN_STORES = Errors(expected=RESPONSES, unchanged=(OSError,), shows_text=False)
 _IN_FORMATS = Errors(expected=RESPONSES)
 _FOR_FILES = Errors(expected=RESPONSES, raised=PluginError)
+_IN_SOLVERS = Errors(expected=(WindlassError,), shows_text=False)  # tenants read it in an Event
 _BY_SPEC: Mapping[Callable[[], object], Guard] = {
     hookspecs.register_stores: partial(_driver, "windlass.store.interface:Store", _IN_STORES),
     hookspecs.register_authenticators: _wrapped_in(NamedAuthenticator),
@@ -64,6 +65,9 @@ _BY_SPEC: Mapping[Callable[[], object], Guard] = {
     hookspecs.register_scheduler_plugins: _wrapped_in(GuardedMethods),
     hookspecs.register_controllers: GuardedController,
     hookspecs.register_metrics_sources: _metrics_source,
+    hookspecs.register_challenge_solvers: partial(
+        _driver, "windlass.plugin.interfaces.challenges:ChallengeSolver", _IN_SOLVERS
+    ),
     **{
         spec: partial(_host_driver, spec.__name__)
         for spec in (

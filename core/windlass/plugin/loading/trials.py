@@ -19,6 +19,7 @@ from windlass.errors import ConfigError, PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.formats import ManifestFormat
 from windlass.plugin.interfaces.authn import Authenticator, Authorizer, RulesResolver
+from windlass.plugin.interfaces.challenges import ChallengeSolver
 from windlass.plugin.interfaces.controller import Controller, ControllerContext
 from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.dns import DnsDriver
@@ -50,6 +51,7 @@ MANDATORY: Mapping[str, Sequence[type]] = {
     hookspecs.register_authenticators.__name__: (Authenticator,),
     hookspecs.register_authorizers.__name__: (Authorizer, RulesResolver),
     hookspecs.register_controllers.__name__: (Controller,),
+    hookspecs.register_challenge_solvers.__name__: (ChallengeSolver,),
     hookspecs.register_manifest_formats.__name__: (ManifestFormat,),
     hookspecs.register_trace_formats.__name__: (TraceFormat,),
     ADMISSION: protocols_of(ADMISSION),
@@ -110,6 +112,7 @@ def _build(plugins: PluginManager, hook: str, owned: Owned[Any], directory: str)
         hookspecs.register_stores.__name__: {"url": f"{owned.value.name}://", "data_dir": directory, "workers": 1},
         hookspecs.register_authenticators.__name__: identities,
         hookspecs.register_metrics_sources.__name__: {"client": MagicMock(), "clock": clock},
+        hookspecs.register_challenge_solvers.__name__: {"client": MagicMock(), "clock": clock},
     }
     return (
         owned.value.build(section) if hook == SCHEDULER else plugins.build(SPECS[hook], owned, provided.get(hook, {}))

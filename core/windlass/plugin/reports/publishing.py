@@ -48,7 +48,7 @@ CONTROL_PLANE = {
         "manifest_formats",
         "server_controllers",
     },
-    "manager": {"controllers", "schedulers", "scheduler_plugins", "metrics_sources"},
+    "manager": {"controllers", "schedulers", "scheduler_plugins", "metrics_sources", "challenge_solvers"},
 }
 """The types of registrations of each process; the agent has the others.
 

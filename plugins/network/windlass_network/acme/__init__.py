@@ -5,6 +5,9 @@ account key, so nginx can respond to every token from the published thumbprint a
 on any node, and it does not matter which node the CA reaches. Only the manager has the account key, so the manager
 alone decides who gets a certificate for which host (`plan.py`).
 
+A plugin's solver may validate a host with DNS-01 instead (`solvers.py`), which a wildcard needs. Everything else about
+such an order is the same, including its history.
+
 A certificate is replaced before it is due if the CA suggests it (RFC 9773), if its Secret is damaged, or if `directory`
 changes. A failed order is retried after 15 seconds, then less often, up to every 8 hours. The account key is in
 `kube-system/windlass-acme-account`.

@@ -2,7 +2,9 @@
 
 import re
 import threading
-from dataclasses import dataclass
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, cast
@@ -37,6 +39,24 @@ class OrderError(Exception):
         self.retry_after = retry_after
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class PendingOrder:
+    """An order whose challenges, `chosen` by host, have not been answered yet. `key` is the certificate's."""
+
+    acme: client.ClientV2
+    order: messages.OrderResource
+    key: bytes = field(repr=False)
+    chosen: dict[str, messages.ChallengeBody]
+
+    def dns_values(self) -> dict[str, str]:
+        """Return the text of the TXT record for each host that is validated with DNS-01."""
+        return {
+            host: challenge.validation(self.acme.net.key)
+            for host, challenge in self.chosen.items()
+            if isinstance(challenge.chall, challenges.DNS01)
+        }
+
+
 @dataclass(frozen=True, slots=True)
 class Authority:
     """An ACME certificate authority, as the configuration describes it."""
@@ -56,24 +76,42 @@ class Authority:
 
     def order(self, account_key: bytes, hosts: tuple[str, ...]) -> Certificate:
         """Return a certificate with a new key. nginx must already respond to the challenges. Raises OrderError."""
+        return self.finish(self.begin(account_key, hosts, frozenset()))
+
+    def begin(self, account_key: bytes, hosts: tuple[str, ...], dns_hosts: frozenset[str]) -> PendingOrder:
+        """Place an order, in which `dns_hosts` are to be validated with DNS-01. Raises OrderError."""
         network = _Network(_load_account_key(account_key), self.ca_file)
+        with self._connected(network):
+            acme = client.ClientV2(client.ClientV2.get_directory(self.directory, network), network)
+            self._register(acme)
+            key = new_key()
+            order = acme.new_order(crypto_util.make_csr(key, list(hosts)))
+            return PendingOrder(acme, order, key, _choose_challenges(order, dns_hosts))
+
+    def finish(self, pending: PendingOrder) -> Certificate:
+        """Have the CA validate the challenges, and return the certificate. Raises OrderError."""
+        acme = pending.acme
+        with self._connected(cast("_Network", acme.net)):
+            for challenge in pending.chosen.values():
+                acme.answer_challenge(challenge, challenge.response(acme.net.key))
+            deadline = datetime.now() + ORDER_TIMEOUT  # noqa: DTZ005 - the library compares it with local time
+            return Certificate(acme.poll_and_finalize(pending.order, deadline).fullchain_pem.encode(), pending.key)
+
+    @contextmanager
+    def _connected(self, network: "_Network") -> Iterator[None]:
+        """Close the connections afterwards, and turn every failure into an OrderError."""
         try:
             with network.session:
-                acme = client.ClientV2(client.ClientV2.get_directory(self.directory, network), network)
-                self._register(acme)
-                return _order(acme, hosts)
+                yield
         except Exception as error:  # the library raises anything at a response that is not ACME
             raise OrderError(self._describe(error), network.retry_after) from error
 
     def renewal_information(self, chain: bytes) -> tuple[datetime | None, timedelta]:
         """Return a time in the CA's suggested window, if it offers one, and its Retry-After. Raises OrderError."""
         network = _Network(_load_account_key(new_key()), self.ca_file)  # these requests are not signed
-        try:
-            with network.session:
-                acme = client.ClientV2(client.ClientV2.get_directory(self.directory, network), network)
-                suggested, _next_query = acme.renewal_time(chain)
-        except Exception as error:  # as in `order`
-            raise OrderError(self._describe(error), network.retry_after) from error
+        with self._connected(network):
+            acme = client.ClientV2(client.ClientV2.get_directory(self.directory, network), network)
+            suggested, _next_query = acme.renewal_time(chain)
         return suggested, network.retry_after
 
     def _binding(self, acme: client.ClientV2) -> dict[str, Any] | None:
@@ -106,13 +144,7 @@ class Authority:
     def _describe(self, error: Exception) -> str:
         match error:
             case errors.ValidationError():
-                failures = "; ".join(
-                    f"{authorization.body.identifier.value} failed validation: {challenge.error.detail}"
-                    for authorization in error.failed_authzrs
-                    for challenge in authorization.body.challenges
-                    if challenge.error
-                )
-                return f"{failures}. Port 80 of each host's address must reach the ingress"
+                return _describe_validation(error)
             case errors.IssuanceError():
                 return self._describe(error.error)
             case messages.Error(code="externalAccountRequired"):
@@ -150,20 +182,37 @@ class _Network(client.ClientNetwork):
         return super().post(*arguments, **options)
 
 
-def _order(acme: client.ClientV2, hosts: tuple[str, ...]) -> Certificate:
-    key = new_key()
-    order = acme.new_order(crypto_util.make_csr(key, list(hosts)))
+def _choose_challenges(order: messages.OrderResource, dns_hosts: frozenset[str]) -> dict[str, messages.ChallengeBody]:
+    """Return the challenge of each host that the CA has not validated recently."""
+    chosen = {}
     for authorization in order.authorizations:
         if authorization.body.status != messages.STATUS_PENDING:
             continue
-        offered = [
-            challenge for challenge in authorization.body.challenges if isinstance(challenge.chall, challenges.HTTP01)
-        ]
+        host = _host_of(authorization)
+        wanted = challenges.DNS01 if host in dns_hosts else challenges.HTTP01
+        offered = [challenge for challenge in authorization.body.challenges if isinstance(challenge.chall, wanted)]
         if not offered:
-            raise OrderError(f"no HTTP-01 challenge is offered for {authorization.body.identifier.value}")
-        acme.answer_challenge(offered[0], offered[0].response(acme.net.key))
-    deadline = datetime.now() + ORDER_TIMEOUT  # noqa: DTZ005 - the library compares it with local time
-    return Certificate(acme.poll_and_finalize(order, deadline).fullchain_pem.encode(), key)
+            raise OrderError(f"no {wanted.typ.upper()} challenge is offered for {host}")
+        chosen[host] = offered[0]
+    return chosen
+
+
+def _host_of(authorization: messages.AuthorizationResource) -> str:
+    name = str(authorization.body.identifier.value)
+    return f"*.{name}" if authorization.body.wildcard else name
+
+
+def _describe_validation(error: errors.ValidationError) -> str:
+    failed = [
+        (_host_of(authorization), challenge)
+        for authorization in error.failed_authzrs
+        for challenge in authorization.body.challenges
+        if challenge.error
+    ]
+    failures = "; ".join(f"{host} failed validation: {challenge.error.detail}" for host, challenge in failed)
+    if failed and all(isinstance(challenge.chall, challenges.DNS01) for _host, challenge in failed):
+        return f"{failures}. The zone's public name servers must serve the challenge's TXT record"
+    return f"{failures}. Port 80 of each host's address must reach the ingress"
 
 
 def retry_delay(header: str, now: datetime) -> timedelta:

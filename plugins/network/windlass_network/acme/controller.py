@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 
 from windlass import ApiError, NotFoundError, Obj, ObjView
 from windlass.apimachinery.meta import key_of
@@ -17,24 +18,34 @@ from windlass_network.acme.plan import (
     annotation_of,
     claimed_hosts,
     find_blocking_ingress,
+    find_conflicting_ingress,
+    is_wildcard,
     patterns_of,
     requested,
 )
+from windlass_network.acme.solvers import Solvers, UndecidedError
 from windlass_network.ingress.model import served_by_us
 
 NAME = "windlass-acme"
 CONCURRENT_ORDERS = 4
 SELF_CHECK_SECONDS = 2.0
+UNDECIDED_SECONDS = 120.0
+"""How long an order waits for a solver's decision, unless it has a wildcard and so cannot do without."""
+SOLVER_POLL_SECONDS = 10.0
 
 
 class AcmeController:
-    """Three loops: one orders certificates, one reports errors in Ingresses, and one deletes old histories."""
+    """Its loops order certificates, report errors in Ingresses, delete old histories and offer wildcards again."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
         self._recorder = context.recorder
         self._clock = context.clock
         self._issuer = Issuer(context)
+        self._solvers = Solvers(context.challenge_solvers, context.clock)
+        self._undecided_since: dict[str, float] = {}
+        self._declined: dict[str, list[str]] = {}
+        """For each Secret, the wildcards that no solver has accepted."""
         informer = context.informers.informer
         self._ingresses = informer(INGRESSES)
         self._classes = informer(INGRESSCLASSES)
@@ -42,6 +53,9 @@ class AcmeController:
         self._ingresses.add_index("acme-secret", lambda ingress: list(requested(ingress)))
         self._ingresses.add_index("acme-requested", _requested_patterns)
         self._ingresses.add_index("acme-claimed", lambda ingress: list(claimed_hosts(ingress)))
+        if self._solvers:
+            self._ingresses.add_index("acme-wildcard", _requested_wildcards)
+            self._ingresses.add_index("acme-covered", _covering_wildcards)
         self._histories.add_index("acme-holder", lambda obj: list(from_config_map(obj).holders))
 
         self._orders = KeyedLoop(NAME, context.clock, workers=CONCURRENT_ORDERS)
@@ -54,6 +68,7 @@ class AcmeController:
         self._checks.feed(self._classes, lambda _: map(key_of, self._ingresses.list()))
         self._expiry = KeyedLoop(f"{NAME}-expiry", context.clock, workers=1)
         self._expiry.feed(self._histories, own_key)
+        self._offers = KeyedLoop(f"{NAME}-wildcards", context.clock, workers=1)
 
     async def run(self) -> None:
         """Run the loops until cancelled."""
@@ -61,26 +76,85 @@ class AcmeController:
             group.create_task(self._orders.run(self._reconcile))
             group.create_task(self._checks.run(self._check))
             group.create_task(self._expiry.run(self._expire))
+            if self._solvers:
+                group.create_task(self._offers.run(self._offer_again))
 
     def _secrets_affected_by(self, ingress: Obj) -> Iterator[str]:
         yield from requested(ingress)
         for host in claimed_hosts(ingress):
             for other in self._ingresses.by_index("acme-requested", host):
                 yield from requested(other)
+        for wildcard in _covering_wildcards(ingress) if self._solvers else ():
+            for other in self._ingresses.by_index("acme-wildcard", wildcard):
+                yield from requested(other)
 
     async def _reconcile(self, secret: str) -> float | None:
-        request = self._request(secret)
+        wanted = self._request(secret)
+        try:
+            request = await self._with_solvers(wanted)
+        except UndecidedError as error:
+            seconds = self._wait_for_solver(wanted, str(error))
+            if seconds:
+                return seconds
+            request = wanted
         if not request.hosts:
             self._issuer.forget(secret)
             return REPEAT_SECONDS if request.ingresses else None
         try:
-            return await self._order_if_due(request)
+            return await self._order_if_due(request, wanted)
         except ApiError as error:
-            for ingress in request.ingresses:
-                self._recorder.event(ingress, "Warning", "CertificateFailed", f"Secret {secret}: {error}")
+            self._report(request, "Warning", "CertificateFailed", f"Secret {secret}: {error}")
             raise
 
-    async def _order_if_due(self, request: Request) -> float:
+    async def _with_solvers(self, wanted: Request) -> Request:
+        """Return a request with its solvers, and without the wildcards that have none. Raises UndecidedError."""
+        secret = wanted.secret
+        self._declined.pop(secret, None)
+        solvers = await self._solvers.assign(split_key(secret)[0], wanted.hosts)
+        self._undecided_since.pop(secret, None)
+        declined = [host for host in wanted.hosts if is_wildcard(host) and host not in solvers]
+        if declined:
+            self._declined[secret] = declined
+            self._offers.queue.add_after(secret, SOLVER_POLL_SECONDS)
+        for host in declined:
+            message = (
+                f"host {host} gets no certificate: a wildcard needs DNS-01, and no plugin accepts it for this "
+                "namespace. windlass-dns needs a DNSZone that lists the namespace in wildcardNamespaces"
+            )
+            self._report(wanted, "Warning", "CertificateSkipped", message)
+        hosts = tuple(host for host in wanted.hosts if host not in declined)
+        holders = frozenset(holder for holder in wanted.holders if holder.partition("/")[2] not in declined)
+        return replace(wanted, hosts=hosts, holders=holders, solvers=solvers)
+
+    def _wait_for_solver(self, wanted: Request, reason: str) -> float:
+        """Report that a solver has not decided. Return when to call it again, or 0 to use HTTP-01."""
+        now = self._clock.monotonic()
+        message = f"the order for Secret {wanted.secret} waits: {reason}"
+        if wanted.secret not in self._undecided_since:
+            self._undecided_since[wanted.secret] = now
+            self._report(wanted, "Normal", "CertificatePending", message)
+        if now - self._undecided_since[wanted.secret] < UNDECIDED_SECONDS:
+            return SELF_CHECK_SECONDS
+        if any(map(is_wildcard, wanted.hosts)):
+            self._report(wanted, "Warning", "CertificateFailed", message)
+            return UNDECIDED_SECONDS
+        self._report(wanted, "Warning", "SolverSkipped", f"Secret {wanted.secret} uses HTTP-01, because {reason}")
+        return 0.0
+
+    async def _offer_again(self, secret: str) -> float | None:
+        """Reconcile a Secret once a solver accepts one of its declined wildcards. Solvers do not notify of that."""
+        if secret not in self._declined:
+            return None
+        with suppress(UndecidedError):
+            if await self._solvers.assign(split_key(secret)[0], self._declined[secret]):
+                self._orders.queue.add(secret)
+        return SOLVER_POLL_SECONDS
+
+    def _report(self, request: Request, event_type: str, reason: str, message: str) -> None:
+        for ingress in request.ingresses:
+            self._recorder.event(ingress, event_type, reason, message)
+
+    async def _order_if_due(self, request: Request, wanted: Request) -> float:
         due = await self._issuer.next_attempt(request)
         seconds = (due - self._clock.now()).total_seconds() if due else REPEAT_SECONDS
         if seconds > 0:
@@ -88,7 +162,7 @@ class AcmeController:
             return min(seconds, REPEAT_SECONDS)
         if not await self._issuer.is_ready(request):
             return SELF_CHECK_SECONDS
-        if self._request(request.secret) == request:
+        if self._request(request.secret) == wanted:
             await self._issuer.attempt(request)
         return 0.0
 
@@ -99,7 +173,7 @@ class AcmeController:
             (ingress, host)
             for ingress in ingresses
             for host in requested(ingress)[secret]
-            if self._check_host(ingress, host)
+            if (self._solvers or not is_wildcard(host)) and self._check_host(ingress, host)
         ]
         hosts = tuple(sorted({host for _, host in granted}))
         return Request(secret, hosts, frozenset(_holder(ingress, host) for ingress, host in granted), ingresses)
@@ -110,7 +184,10 @@ class AcmeController:
             claimant for name in patterns_of(host) for claimant in self._ingresses.by_index("acme-claimed", name)
         ]
         is_holder = bool(self._histories.count("acme-holder", _holder(ingress, host)))
-        if conflicting := find_blocking_ingress(ingress, host, claimants, is_holder=is_holder):
+        conflicting = find_blocking_ingress(ingress, host, claimants, is_holder=is_holder)
+        if is_wildcard(host) and not conflicting and not is_holder:
+            conflicting = find_conflicting_ingress(ingress, self._ingresses.by_index("acme-covered", host))
+        if conflicting:
             message = f"host {host} gets no certificate, because Ingress {conflicting} of another namespace serves it"
             self._recorder.event(ingress, "Warning", "CertificateSkipped", message)
         return not conflicting
@@ -119,7 +196,8 @@ class AcmeController:
         ingress = self._ingresses.get(*split_key(key))
         if ingress is None or annotation_of(ingress) == "false" or ingress["metadata"].get("deletionTimestamp"):
             return None
-        found = list(annotation_errors(ingress, is_served=bool(served_by_us([ingress], self._classes.list()))))
+        is_served = bool(served_by_us([ingress], self._classes.list()))
+        found = list(annotation_errors(ingress, is_served=is_served, has_solvers=bool(self._solvers)))
         for message in found:
             self._recorder.event(ingress, "Warning", "CertificateSkipped", message)
         return REPEAT_SECONDS if found else None
@@ -141,6 +219,14 @@ class AcmeController:
 
 def _requested_patterns(ingress: ObjView) -> list[str]:
     return list({name for hosts in requested(ingress).values() for host in hosts for name in patterns_of(host)})
+
+
+def _requested_wildcards(ingress: ObjView) -> list[str]:
+    return list({host for hosts in requested(ingress).values() for host in hosts if is_wildcard(host)})
+
+
+def _covering_wildcards(ingress: ObjView) -> list[str]:
+    return list({patterns_of(host)[1] for host in claimed_hosts(ingress) if not is_wildcard(host)})
 
 
 def _holder(ingress: ObjView, host: str) -> str:

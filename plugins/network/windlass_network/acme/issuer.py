@@ -1,8 +1,10 @@
 """Keep the certificate in one Secret valid: order it when it is due, store it, and back off after a failure."""
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import partial
 
 from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj, ObjView
 from windlass.apis.resources import CONFIGMAPS, SECRETS
@@ -15,6 +17,7 @@ from windlass_network.acme.authority import Authority, OrderError, new_key, thum
 from windlass_network.acme.history import NAMESPACE, WEEK, History, from_config_map, name_of, to_config_map
 from windlass_network.acme.renewal import RenewalAdvice
 from windlass_network.acme.self_check import SelfCheck
+from windlass_network.acme.solvers import Solvers
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.challenges import ACME_ACCOUNT
 from windlass_network.ingress.model import Certificate
@@ -25,12 +28,16 @@ MAX_ERROR_CHARS = 700
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A certificate that Ingresses request and may have. `holders` is `UID/HOST` for each Ingress and host."""
+    """A certificate that Ingresses request and may have. `holders` is `UID/HOST` for each Ingress and host.
+
+    `solvers` has the name of the solver for each host that is validated with DNS-01.
+    """
 
     secret: str
     hosts: tuple[str, ...]
     holders: frozenset[str]
     ingresses: list[ObjView] = field(compare=False)
+    solvers: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
 class Issuer:
@@ -42,6 +49,7 @@ class Issuer:
         self._clock = context.clock
         self._authority = Authority(**context.config)
         self._self_check = SelfCheck(context.client, context.clock)
+        self._solvers = Solvers(context.challenge_solvers, context.clock)
         self._advice = RenewalAdvice(self._authority, context.clock)
         self._unstored: dict[str, tuple[Request, Certificate]] = {}
         """Certificates whose Secrets could not be written. The next attempt stores them instead of ordering again."""
@@ -89,7 +97,9 @@ class Issuer:
 
     async def is_ready(self, request: Request) -> bool:
         """Return whether to order now: the ingress responds to the challenges, or has had enough time to."""
-        obstacle = await self._self_check.find_obstacle(request.hosts, await self._ensure_account())
+        thumbprint = await self._ensure_account()
+        http_hosts = [host for host in request.hosts if host not in request.solvers]
+        obstacle = await self._self_check.find_obstacle(http_hosts, thumbprint) if http_hosts else None
         if obstacle is not None:
             if self._self_check.start_waiting(request.secret, request.hosts):
                 message = f"the order for Secret {request.secret} waits for a test challenge: {obstacle.reason}"
@@ -140,7 +150,7 @@ class Issuer:
         earlier, certificate = self._unstored.pop(request.secret, (None, None))
         if certificate is None or earlier != request:
             account = secrets.account_key(await self._find_secret(ACME_ACCOUNT) or {})
-            certificate = await in_own_thread(self._authority.order, account, request.hosts)
+            certificate = await self._order(request, account)
         try:
             secret = await self._store(request.secret, certificate)
         except ApiError as error:
@@ -151,6 +161,18 @@ class Issuer:
             raise OrderError("the new certificate lacks a host or is already due for renewal; check the clock")
         self._advice.note_issued(request.secret, read_certificate(secret).chain)
         return renewal
+
+    async def _order(self, request: Request, account: bytes) -> Certificate:
+        if not request.solvers:
+            return await in_own_thread(self._authority.order, account, request.hosts)
+        pending = await in_own_thread(self._authority.begin, account, request.hosts, frozenset(request.solvers))
+        values = pending.dns_values()
+        if values:
+            message = f"the order for Secret {request.secret} waits for the DNS challenges of {', '.join(values)}"
+            self._report(request, "Normal", "CertificatePending", message)
+        warn = partial(self._report, request, "Warning", "ChallengeNotRemoved")
+        async with self._solvers.presenting(values, request.solvers, warn):
+            return await in_own_thread(self._authority.finish, pending)
 
     async def _store(self, key: str, certificate: Certificate) -> Obj:
         previous = await self._find_secret(key)

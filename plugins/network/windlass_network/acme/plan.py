@@ -1,7 +1,7 @@
 """Which certificates an Ingress requests, and for which hosts it may have them. Pure.
 
 An Ingress gets no certificate for a host that another namespace's Ingress names, unless it already has one, or is the
-older of the two and its `spec` has never changed.
+older of the two and its `spec` has never changed. The same goes for a wildcard over such a host.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -29,12 +29,12 @@ def requested(ingress: ObjView) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     pairs = _secured_hosts(ingress) if annotation_of(ingress) == "true" else ()
     for secret, host in islice(pairs, MAX_HOSTS):
-        if secret and not host.startswith("*"):
+        if secret:
             found.setdefault(f"{ingress['metadata']['namespace']}/{secret}", []).append(host)
     return found
 
 
-def annotation_errors(ingress: ObjView, *, is_served: bool) -> Iterator[str]:
+def annotation_errors(ingress: ObjView, *, is_served: bool, has_solvers: bool = False) -> Iterator[str]:
     """Yield what keeps an annotated Ingress from requesting certificates. `is_served` means by the built-in nginx."""
     value = annotation_of(ingress)
     if value != "true":
@@ -54,8 +54,16 @@ def annotation_errors(ingress: ObjView, *, is_served: bool) -> Iterator[str]:
     if len(hosts) > MAX_HOSTS:
         yield f"only the first {MAX_HOSTS} hosts of spec.tls get certificates: split the Ingress"
     for host in hosts:
-        if host.startswith("*"):
-            yield f"host {host} gets no certificate: HTTP-01 cannot validate a wildcard, so list each host"
+        if is_wildcard(host) and not has_solvers:
+            yield (
+                f"host {host} gets no certificate: HTTP-01 cannot validate a wildcard, so list each host, or install "
+                "the extension windlass-dns"
+            )
+
+
+def is_wildcard(host: str) -> bool:
+    """Return whether only DNS-01 can validate a host."""
+    return host.startswith("*")
 
 
 def claimed_hosts(ingress: ObjView) -> set[str]:

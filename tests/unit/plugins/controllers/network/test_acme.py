@@ -8,6 +8,7 @@ import sys
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 from aiohttp import web
@@ -19,7 +20,7 @@ from marshmallow import ValidationError
 
 from tests.support.ingresses import make_secret
 from tests.support.waiting import eventually
-from windlass import ForbiddenError
+from windlass import ForbiddenError, WindlassError
 from windlass.apis.resources import CONFIGMAPS, EVENTS, INGRESSCLASSES, INGRESSES, LEASES, NAMESPACES, SECRETS
 from windlass.testing.clock import FakeClock
 from windlass_network.acme import issuer, renewal, self_check
@@ -56,11 +57,13 @@ class World:
         self.orders, self.error, self.manager = [], None, None
         self.advice, self.queries = (None, timedelta()), []
 
-    async def start(self, config=CONFIG):
+    async def start(self, config=CONFIG, **services):
         if self.manager:
             self.manager.cancel()
             await asyncio.wait([self.manager])
-        self.cluster.run_controllers(lambda one: build_controller(replace(one, config=config, clock=self.clock)))
+        self.cluster.run_controllers(
+            lambda one: build_controller(replace(one, config=config, clock=self.clock, **services))
+        )
         self.manager = self.cluster.tasks[-1]
 
     async def order(self, _work, _account, hosts):
@@ -443,3 +446,90 @@ async def test_renewal_information_is_queried_after_the_clock_was_set_back(world
         world.clock.jump(-365 * DAY)
         world.clock.move(DAY)
     assert len(world.queries) == 2
+
+
+class Solver:
+    """Accepts the hosts in `accepted`, cannot decide while that is None, and raises the `errors` of its methods."""
+
+    def __init__(self):
+        self.accepted = {"a.example", "*.a.example"}
+        self.calls = []
+        self.errors = {}
+
+    async def accepted_hosts(self, _namespace, _hosts):
+        return self.accepted
+
+    async def present_challenges(self, values):
+        self._called("present", values)
+
+    async def remove_challenges(self, values):
+        self._called("remove", values)
+
+    def _called(self, method, values):
+        self.calls.append((method, *sorted(values)))
+        if method in self.errors:
+            raise self.errors[method]
+
+
+@pytest.fixture
+async def solver(world, monkeypatch):
+    solver = Solver()
+
+    async def call_authority(work, *arguments):
+        if work.__name__ == "begin":
+            _account, hosts, dns_hosts = arguments
+            return SimpleNamespace(hosts=hosts, dns_values=lambda: dict.fromkeys(dns_hosts, "value"))
+        solver.calls.append((work.__name__,))
+        return await world.order(work, b"", arguments[0].hosts if work.__name__ == "finish" else arguments[1])
+
+    monkeypatch.setattr(issuer, "in_own_thread", call_authority)
+    await world.start(challenge_solvers={"test": solver})
+    return solver
+
+
+async def test_a_solver_presents_its_hosts_during_the_validation(world, solver):
+    await world.client.create(INGRESSES, ingress("web", "*.a.example", "a.example", "http.example"))
+    await world.reported("CertificateIssued", "*.a.example, a.example, http.example;")
+    hosts = ("*.a.example", "a.example")
+    assert solver.calls == [("present", *hosts), ("finish",), ("remove", *hosts)]
+
+
+async def test_a_solvers_failure_backs_off_and_cleans_up(world, solver):
+    solver.errors["present"] = WindlassError("the zone is down")
+    await world.client.create(INGRESSES, ingress("web", "*.a.example"))
+    await world.reported("CertificateFailed", "the zone is down. The next attempt is at 2026-01-01T00:00:15Z")
+    assert solver.calls == [("present", "*.a.example"), ("remove", "*.a.example")]
+
+
+async def test_a_challenge_that_stays_does_not_cost_the_certificate(world, solver):
+    solver.errors["remove"] = WindlassError("the zone is down")
+    await world.client.create(INGRESSES, ingress("web", "*.a.example"))
+    await world.reported("ChallengeNotRemoved", "the zone is down")
+    await world.reported("CertificateIssued")
+
+
+async def test_a_declined_wildcard_is_ordered_once_it_is_accepted(world, solver):
+    await world.client.create(INGRESSES, ingress("web", "*.b.example"))
+    await world.reported("CertificateSkipped", "no plugin accepts it")
+    solver.accepted.add("*.b.example")
+    await world.reported("CertificateIssued", "*.b.example", step=1)
+    assert world.orders[0][0] - NOW < timedelta(minutes=10)
+
+
+async def test_an_undecided_solver_holds_up_only_wildcards_for_long(world, solver):
+    solver.accepted = None
+    await world.client.create(INGRESSES, ingress("wild", "*.a.example", "b.example", secret="wild"))
+    await world.client.create(INGRESSES, ingress("plain", "a.example"))
+    await world.reported("CertificateFailed", "default/wild waits: the solver test has not checked", step=20)
+    await world.reported("CertificateIssued", step=20)
+    assert [hosts for _time, hosts in world.orders] == [("a.example",)]
+
+
+@pytest.mark.parametrize("served", ["shop.a.example", "*.a.example"])
+async def test_a_wildcard_over_another_namespaces_host_gets_no_certificate(world, solver, served):
+    await world.client.create(INGRESSES, ingress("owner", served, namespace="other", acme="false"))
+    await world.client.create(INGRESSES, ingress("web", "*.a.example"))
+    await world.reported("CertificateSkipped", "Ingress other/owner of another namespace serves it")
+    assert solver.calls == []
+    await world.client.delete(INGRESSES, "owner", "other")
+    await world.reported("CertificateIssued")

@@ -35,8 +35,11 @@ class Pebble:
 
 
 @contextmanager
-def run_pebble(folder, http_port, *, address="127.0.0.1", validity_seconds=90 * 86400, settings=None):
-    """Run a CA that validates every host at `address` and `http_port`. `settings` are added to Pebble's."""
+def run_pebble(folder, http_port, *, address="127.0.0.1", validity_seconds=90 * 86400, settings=None, name_server=""):
+    """Run a CA that validates every host at `address` and `http_port`. `settings` are added to Pebble's.
+
+    With `name_server`, the CA queries that one instead.
+    """
     port, management, dns, dns_management = free_ports(4)
     folder.mkdir(parents=True, exist_ok=True)
     for name, value in make_secret(host="localhost")["data"].items():
@@ -55,7 +58,7 @@ def run_pebble(folder, http_port, *, address="127.0.0.1", validity_seconds=90 * 
         "pebble-challtestsrv", f"-defaultIPv4={address}", "-defaultIPv6=", f"-dns01=127.0.0.1:{dns}",
         f"-management=127.0.0.1:{dns_management}", "-http01=", "-https01=", "-tlsalpn01=",
     ]  # fmt: skip
-    authority = ["pebble", "-config", folder / "pebble.json", "-dnsserver", f"127.0.0.1:{dns}"]
+    authority = ["pebble", "-config", folder / "pebble.json", "-dnsserver", name_server or f"127.0.0.1:{dns}"]
     environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_AUTHZREUSE": "0"}
     with ExitStack() as stack:
         log = stack.enter_context(open(folder / "pebble.log", "wb"))

@@ -5,8 +5,10 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import Any, ClassVar
 
-from windlass import DriverRegistration, hookimpl
+from windlass import ControllerRegistration, DriverRegistration, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_dns import hooks
+from windlass_dns.names import PLUGIN
 
 windlass_hookspec_versions = (1,)
 windlass_minimum_version = "0.6.0"
@@ -32,5 +34,46 @@ def register_dns_providers() -> Sequence[DriverRegistration]:
     ]
 
 
-def _build(target: str, *arguments: Any) -> Any:
-    return resolve_name(target)(*arguments)
+@hookimpl
+def register_kinds() -> Sequence[Any]:
+    """Register DNSZone."""
+    return [resolve_name("windlass_dns.schemas:KIND")]
+
+
+@hookimpl
+def register_controllers() -> Sequence[ControllerRegistration]:
+    """Register the controller."""
+    providers = _Hooks.relay.register_dns_providers
+    build = partial(_build, "windlass_dns.controller:DnsController", registrations=providers)
+    return [ControllerRegistration(PLUGIN, build)]
+
+
+@hookimpl
+def register_challenge_solvers() -> Sequence[DriverRegistration]:
+    """Register the solver of DNS-01 challenges."""
+    providers = _Hooks.relay.register_dns_providers
+    build = partial(_build, "windlass_dns.solver:DnsSolver", registrations=providers)
+    return [DriverRegistration(PLUGIN, build, "answers DNS-01 in the DNSZones")]
+
+
+@hookimpl(optionalhook=True)
+def register_diagnosis_checks() -> Sequence[Any]:
+    """Register the checks of zones and of hosts."""
+    return list(resolve_name("windlass_dns.checks:CHECKS"))
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a restored cluster and a drill from changing the original's records."""
+    return [
+        RestoreRules(
+            PLUGIN,
+            keep="windlass_dns.restoring:keep",
+            forget_machines="windlass_dns.restoring:forget_machines",
+            silence="windlass_dns.restoring:silence",
+        )
+    ]
+
+
+def _build(target: str, context: Any, **services: Any) -> Any:
+    return resolve_name(target)(context, **services)

@@ -1,0 +1,24 @@
+"""The names that users and other programs see."""
+
+from windlass import Resource
+
+PLUGIN = "windlass-dns"
+ZONES = Resource("dns.windlass.dev", "v1", "dnszones", namespaced=False)
+SECRET_NAMESPACE = "kube-system"  # noqa: S105
+FINALIZER = "dns.windlass.dev/records"
+HOSTS_ANNOTATION = "dns.windlass.dev/hosts"
+ACME_ANNOTATION = "windlass.dev/tls-acme"
+ALL_NAMESPACES = "*"
+
+# The states of a host in a DNSZone's status.
+PENDING = "Pending"
+PUBLISHED = "Published"
+RESERVED = "Reserved"
+NO_ADDRESS = "NoAddress"
+UNMANAGED = "Unmanaged"
+CONFLICT = "Conflict"
+FAILED = "Failed"
+STATES = (PENDING, PUBLISHED, RESERVED, NO_ADDRESS, UNMANAGED, CONFLICT, FAILED)
+
+# The states of a challenge, besides PENDING and PUBLISHED.
+FINISHED = "Finished"

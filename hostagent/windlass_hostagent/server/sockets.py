@@ -21,6 +21,7 @@ from windlass import ApiError, Obj, RuntimeDriverError
 from windlass_hostagent.server.lookup import Lookup
 from windlass_hostlib.hostnet.namespaces import entered
 
+TABLES = Path("/proc/thread-self/net")
 LISTEN = "0A"
 MAX_SOCKETS = 1000
 
@@ -50,11 +51,18 @@ def read_listening(netns_path: str) -> list[Obj]:
     """Return the address and port of each listening socket. Blocks. Raises OSError."""
     found: list[Obj] = []
     with entered(netns_path):
-        for name in ("tcp", "tcp6"):
-            # A kernel without IPv6 has no second table.
-            with suppress(FileNotFoundError), Path("/proc/thread-self/net", name).open(encoding="ascii") as table:
-                found += islice(parse_listening(table), MAX_SOCKETS)
+        for version in ("", "6"):
+            with suppress(FileNotFoundError):  # a kernel without IPv6 has no second table
+                found += _read_table(version)
     return found
+
+
+def _read_table(version: str) -> list[Obj]:
+    # Even for an empty table, the kernel spends milliseconds on the hash table that all namespaces share.
+    if f"TCP{version}: inuse 0" in (TABLES / f"sockstat{version}").read_text(encoding="ascii"):
+        return []
+    with (TABLES / f"tcp{version}").open(encoding="ascii") as table:
+        return list(islice(parse_listening(table), MAX_SOCKETS))
 
 
 def parse_listening(table: Iterable[str]) -> Iterator[Obj]:

@@ -2,6 +2,8 @@
 
 import socket
 
+import pytest
+
 from windlass_hostagent.server.sockets import read_listening
 
 
@@ -10,3 +12,11 @@ def test_listening_sockets_are_found_and_connections_are_not():
         found = read_listening("")
         assert {"address": "127.0.0.1", "port": server.getsockname()[1]} in found
         assert {"address": "127.0.0.1", "port": client.getsockname()[1]} not in found
+
+
+@pytest.mark.parametrize(("in_use", "ports"), [(0, []), (1, [8000]), (10, [8000])])
+def test_a_table_is_read_only_if_it_has_sockets(tmp_path, monkeypatch, in_use, ports):
+    monkeypatch.setattr("windlass_hostagent.server.sockets.TABLES", tmp_path)
+    (tmp_path / "sockstat6").write_text(f"TCP6: inuse {in_use}\nUDP6: inuse 0\n")
+    (tmp_path / "tcp6").write_text(f"heading\n 0: {0:032}:1F40 {0:032}:0000 0A\n")
+    assert [found["port"] for found in read_listening("")] == ports

@@ -44,6 +44,9 @@ HEADLESS_LABEL = "service.kubernetes.io/headless"
 """Marks an EndpointSlice that is only for DNS."""
 ZONE_LABEL = "topology.kubernetes.io/zone"
 COALESCE_SECONDS = 0.05
+"""The least time between two steps."""
+FIRST_CHANGE_SECONDS = 0.01
+"""How long a change after a quiet period waits for those that come with it."""
 CHECK_SECONDS = 15.0
 FAILING = "ServicesNotApplied"
 RETRY_SECONDS = (0.1, 1.0, 2.0, 5.0, 10.0)
@@ -185,6 +188,7 @@ class ServiceProxier:
 
     async def _follow(self) -> None:
         """Apply changes as they arrive, and check the driver periodically and when it suspects damage."""
+        next_step_at = 0.0
         while True:
             left = min(self._check_at, self._holds.next_end()) - self._clock.monotonic()
             if not self._dirty and left > 0:
@@ -192,8 +196,9 @@ class ServiceProxier:
                 await wait_event(self._wake, self._clock, left)
             self._dirty |= self._holds.expire()
             if self._dirty:
-                await self._clock.sleep(COALESCE_SECONDS)
+                await self._clock.sleep(max(next_step_at - self._clock.monotonic(), FIRST_CHANGE_SECONDS))
                 await self._apply()
+                next_step_at = self._clock.monotonic() + COALESCE_SECONDS
             if self._clock.monotonic() >= self._check_at:
                 self._check_at = self._clock.monotonic() + CHECK_SECONDS
                 await self._driver.check()

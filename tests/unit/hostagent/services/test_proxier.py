@@ -24,7 +24,7 @@ from windlass.testing.conformance.proxy import (
     service,
 )
 from windlass.testing.proxy import FakeProxy
-from windlass_hostagent.services.proxier import CHECK_SECONDS, ServiceProxier
+from windlass_hostagent.services.proxier import CHECK_SECONDS, COALESCE_SECONDS, FIRST_CHANGE_SECONDS, ServiceProxier
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 
 CONFIG = NodeProxyConfig(NODE, ["192.0.2.1"], [POD_CIDR], [SERVICE_CIDR])
@@ -84,6 +84,21 @@ async def test_all_at_the_start_then_what_changes(setup):
     setup.services.drop(WEB)
     await setup.until(lambda: WEB not in setup.proxy.services)
     assert setup.proxier.statistics()["syncs"] == 1
+
+
+async def test_only_a_change_that_follows_a_step_waits_for_others(setup):
+    async def steps_after(seconds):
+        for passed in (0, seconds, 0):
+            await setup.clock.advance(passed)
+            for _ in range(20):
+                await asyncio.sleep(0)
+        return setup.proxier.statistics()["changes"]
+
+    setup.web(TWO)
+    assert await steps_after(FIRST_CHANGE_SECONDS) == 1
+    setup.web(ONE)
+    assert await steps_after(FIRST_CHANGE_SECONDS) == 1
+    assert await steps_after(COALESCE_SECONDS) == 2
 
 
 async def test_a_driver_gets_the_load_balancer_records_as_annotations(setup):

@@ -7,6 +7,7 @@ reports the IDs that it has chosen. So the image's files are read here.
 
 import asyncio
 import io
+import os
 import tarfile
 import tempfile
 from collections import defaultdict
@@ -15,7 +16,7 @@ from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from urllib.parse import quote
 
-from windlass import RuntimeDriverError
+from windlass import Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerConfig
 from windlass_runtime.docker import translate
 from windlass_runtime.docker.engine import DockerEngine, NotFound
@@ -45,7 +46,7 @@ class Users:
         """
         try:
             image = await self._engine.request("GET", f"/images/{quote(config.image)}/json")
-            found = await self._resolve(image["Id"], config.user or (image.get("Config") or {}).get("User") or "")
+            found = await self._resolve(image, config.user or (image.get("Config") or {}).get("User") or "")
             given = [identity.parse_id(group, "a supplemental group") for group in config.supplemental_groups]
         except NotFound:
             return config  # the creation reports the missing image
@@ -60,15 +61,16 @@ class Users:
         others = [group for group in groups if group != found.gid]
         return replace(config, labels=labels, user=user, supplemental_groups=others)
 
-    async def _resolve(self, image_id: str, user: str) -> identity.Identity:
-        async with self._reading[image_id]:  # the pods of a burst share one read
-            found = self._known.get((image_id, user))
+    async def _resolve(self, image: Obj, user: str) -> identity.Identity:
+        source = await asyncio.to_thread(layer_with_users, image) or image["Id"]
+        async with self._reading[source]:  # the pods of a burst share one read
+            found = self._known.get((source, user))
             if found is None:
-                found = await asyncio.to_thread(_resolve_in, await self._read_files(image_id), user)
+                found = await asyncio.to_thread(_resolve_in, await self._read_files(image["Id"]), user)
                 if len(self._known) >= CACHED:
                     self._known.clear()
                     self._reading.clear()
-                self._known[image_id, user] = found
+                self._known[source, user] = found
             return found
 
     async def _read_files(self, image_id: str) -> dict[str, bytes]:
@@ -93,6 +95,25 @@ class Users:
                 return await self._read_file(container_id, str(PurePosixPath(path).parent / entry.linkname), links - 1)
             content = tar.extractfile(entry) if entry and entry.isfile() else None
             return content.read(identity.MAX_FILE) if content else b""
+
+
+def layer_with_users(image: Obj) -> str:
+    """Return the directory of an image's highest layer that has /etc, or '' if it is unknown. Blocks.
+
+    Builds on one base image share that layer and all below it, and so their users. A link could lead to a higher one.
+    """
+    driver = image.get("GraphDriver") or {}
+    if driver.get("Name") != "overlay2":
+        return ""
+    data = driver.get("Data") or {}
+    layers = [Path(name) for name in f"{data.get('UpperDir', '')}:{data.get('LowerDir', '')}".split(":") if name]
+    try:
+        with_etc = [layer for layer in layers if "etc" in os.listdir(layer)]  # noqa: PTH208 - only the names
+        if any((layer / name).is_symlink() for layer in with_etc for name in ("etc", *FILES)):
+            return ""
+    except OSError:  # only root can read them, and only on the daemon's machine
+        return ""
+    return str(with_etc[0]) if with_etc else ""
 
 
 def _resolve_in(files: dict[str, bytes], user: str) -> identity.Identity:

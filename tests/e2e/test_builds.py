@@ -105,3 +105,14 @@ def test_docker_gets_a_compose_build_but_not_a_preview(cluster, namespace, base,
     write_files(project, {"text": "previewed"})
     windlass("apply", "--dry-run", "-f", f"{project}/docker.yaml")
     assert text_in("docker") == "built"
+
+
+@pytest.mark.docker
+def test_docker_gets_the_build_of_each_deployment(cluster, namespace, base, dockerd, tmp_path):
+    service = f"web: {{scale: 0, build: {{context: ., x-windlass: {{base: {base}}}}}}}"
+    project = write_files(tmp_path / namespace, {"compose.yaml": f"services: {{{service}}}", "requirements.txt": ""})
+    windlass = ("env", f"XDG_CACHE_HOME={tmp_path}/cache", sys.executable, "-m", "windlass.cli")
+    for command, options in (("compose", ("up", "--detach", "--build")), ("apply", ())):
+        write_files(project, {"text": command})
+        cluster.run(*windlass, command, "-f", f"{project}/compose.yaml", *options)
+        assert dockerd.docker("run", "--rm", "--network=none", f"{namespace}-web", "cat", "text").strip() == command

@@ -22,11 +22,12 @@ def pull_policy(service: Obj, request: FormatRequest) -> str:
 async def shared_images(model: Obj, request: FormatRequest, namespace: str) -> dict[str, str]:
     """Return a reference for each such service. A Docker node finds the images by itself. Raises WindlassError."""
     client = request.client
-    if client is None or find_spec("windlass_images") is None:
+    names = sorted(model["services"].keys() - builders(model).keys())
+    if client is None or not names or find_spec("windlass_images") is None:
         return {}
     catalog = await Catalog.read(client, namespace)
     references = {}
-    for name in sorted(model["services"].keys() - builders(model).keys()):
+    for name in names:
         service = model["services"][name]
         found = await catalog.find(service["image"], is_local=request.is_local)
         if found is None or (request.is_local and await docker_node(client)):

@@ -29,7 +29,7 @@ SILENT_SECONDS = 300.0
 """After this long, no port at all is taken to be intended. It is below a Deployment's progress deadline."""
 REPORT_SECONDS = 5.0
 REQUEST_SECONDS = 3.0
-MIN_POLL_SECONDS = 0.1
+MIN_POLL_SECONDS = 0.04
 MAX_POLL_SECONDS = 5.0
 
 

@@ -151,7 +151,7 @@ def test_the_lock_of_a_killed_command_expires(project, cluster, monkeypatch):
 
 
 def test_a_second_command_converts_only_after_the_first(cluster):
-    scope = SimpleNamespace(namespace="default", run=cluster.run)
+    scope = SimpleNamespace(namespace="default", run_light=cluster.run)
     steps = []
     is_waiting = threading.Event()
 
@@ -181,7 +181,7 @@ def test_a_command_that_has_lost_its_lock_converts_again(cluster):
             await client.delete(LEASES, "compose-shop", "default")
         return result
 
-    with locking.ProjectLock(SimpleNamespace(namespace="default", run=cluster.run), "shop", print) as lock:
+    with locking.ProjectLock(SimpleNamespace(namespace="default", run_light=cluster.run), "shop", print) as lock:
         assert cluster.run(lambda client: lock.convert(client, lambda: convert(client))) == "current"
 
 
@@ -192,7 +192,7 @@ async def denied(*_arguments, **_options):
 @pytest.mark.parametrize("verb", ["create", "get", "patch", "delete"])
 def test_a_user_who_may_not_lock_a_project_gets_one_warning(cluster, monkeypatch, verb):
     monkeypatch.setattr(locking, "EXPIRY_SECONDS", 0)
-    scope = SimpleNamespace(namespace="default", run=cluster.run)
+    scope = SimpleNamespace(namespace="default", run_light=cluster.run)
     killed = locking.ProjectLock(scope, verb, print)
     cluster.run(killed.acquire)
     lines = []

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from windlass.caches import clear_transient
+from windlass.parts import PARTS, has_main_thread
 
 YOUNG = 50_000
 """The first threshold of a process without latency requirements."""
@@ -47,8 +48,6 @@ _thresholds: list[tuple[int, int, int]] = []
 def calm_collector(young_interval_seconds: float = YOUNG_INTERVAL_SECONDS) -> None:
     """Keep collection pauses short for the life of the running event loop. Call it once everything is imported."""
     import asyncio  # noqa: PLC0415 - every command imports this module, and most need no event loop
-
-    from windlass.parts import has_main_thread  # noqa: PLC0415
 
     if not has_main_thread():  # the collector belongs to the process
         return
@@ -114,6 +113,8 @@ def importing_for_life() -> Iterator[None]:
     """Exempt from collection what a daemon imports at its start, since it stays until the process exits."""
     with seldom_collecting():
         yield
+        if PARTS:  # worth the time where memory is short: a dataclass with slots, for one, leaves a class behind
+            gc.collect()
         gc.freeze()
 
 

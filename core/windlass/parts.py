@@ -6,7 +6,6 @@ its signals and its heartbeat, look up the current part. In a process with one s
 
 import threading
 from collections.abc import Callable
-from concurrent.futures import Future
 from contextvars import ContextVar
 from typing import TextIO, TypeVar
 
@@ -23,8 +22,9 @@ class Part:
         """Set by its first heartbeat."""
         self.has_beaten = False
         """Whether it has sent a heartbeat since the process last did."""
-        self.stop_request: Future[None] = Future()
-        """Takes the place of SIGTERM, which only the main thread receives."""
+        self.request_stop: Callable[[], object] = lambda: None
+        """Takes the place of SIGTERM, which only the main thread receives. The server sets it before it has started."""
+        self.is_stopping = False
 
 
 PARTS: list[Part] = []

@@ -12,6 +12,8 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from windlass.parts import PARTS, current_part
+
 FILE_NAME = "windlass-heartbeat"
 BEAT_SECONDS = 2.0
 CHECK_SECONDS = 5.0
@@ -39,8 +41,6 @@ def beat() -> None:
 
 def beat_for_server() -> None:
     """Send a server's heartbeat. A shared process is alive only while all the servers that have started are."""
-    from windlass.parts import PARTS, current_part  # noqa: PLC0415 - the supervisor has no use for it
-
     part = current_part()
     if part is not None:
         part.has_beaten = True

@@ -47,7 +47,7 @@ def stop_signal() -> asyncio.Event:
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, stop.set)
     else:
-        part.stop_request.add_done_callback(lambda _: loop.call_soon_threadsafe(stop.set))
+        part.request_stop = lambda: loop.call_soon_threadsafe(stop.set)
     return stop
 
 

@@ -51,8 +51,10 @@ def _listen(options: ServerOptions) -> list[socket.socket]:
 
 
 async def _serve(server: LimitedServer, sockets: list[socket.socket], options: ServerOptions) -> None:
+    stop = stop_signal()
+
     async def stop_on_request() -> None:
-        await stop_signal().wait()
+        await stop.wait()
         server.should_exit = True
 
     stopping = asyncio.create_task(stop_on_request())

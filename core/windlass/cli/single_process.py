@@ -13,6 +13,7 @@ import shlex
 import sys
 import threading
 import traceback
+from asyncio.sslproto import SSLProtocol
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -27,12 +28,15 @@ from windlass.parts import CURRENT_PART, PARTS, Part
 
 SWITCH_SECONDS = 0.001
 """How long a server waits for the GIL after each system call while another computes. Python's default is 5 ms."""
+TLS_BUFFER_BYTES = 32 * 1024
+"""Two TLS records. asyncio fills 256 KiB for each connection, and the agent has one for each watch."""
 
 
 def run_together(log_dir: Path, commands: Sequence[Sequence[str]]) -> None:
     """Run the servers until SIGTERM or SIGINT."""
     use_one_heap()
     sys.setswitchinterval(SWITCH_SECONDS)
+    SSLProtocol.max_size = TLS_BUFFER_BYTES
     PARTS.extend(Part(command[0], _open_log(log_dir / f"{command[0]}.log")) for command in commands)
     threads = {}
     for part, command in zip(PARTS[:-1], commands, strict=False):
@@ -41,7 +45,8 @@ def run_together(log_dir: Path, commands: Sequence[Sequence[str]]) -> None:
         part.has_started.wait()  # two threads that import the same library can deadlock
     _run(PARTS[-1], commands[-1])
     for part, thread in reversed(threads.items()):
-        part.stop_request.set_result(None)
+        part.is_stopping = True
+        part.request_stop()
         thread.join()
 
 
@@ -52,7 +57,7 @@ def _open_log(path: Path) -> TextIO:
 
 def _run_beside(part: Part, command: Sequence[str]) -> None:
     _run(part, command)
-    if not part.stop_request.done():
+    if not part.is_stopping:
         _exit(part, "it has stopped")
 
 

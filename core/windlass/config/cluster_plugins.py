@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, TypedDict
 
 from windlass.errors import ConfigError
+from windlass.parts import current_part
 
 # The path of that file, and in a host agent the name of its node.
 FILE_VARIABLE = "WINDLASS_CLUSTER_PLUGINS"
@@ -27,13 +28,8 @@ class Entry(TypedDict):
 
 def own_node() -> str:
     """Return the node of the host agent that calls, or '' in another server, which may share the agent's process."""
-    node = os.environ.get(NODE_VARIABLE, "")
-    if not node:
-        return ""
-    from windlass.parts import current_part  # noqa: PLC0415 - commands have no node
-
     part = current_part()
-    return node if part is None or part.name == "hostagent" else ""
+    return os.environ.get(NODE_VARIABLE, "") if part is None or part.name == "hostagent" else ""
 
 
 def read_entries(path: Path | None = None) -> list[Entry]:

@@ -8,9 +8,9 @@ from prometheus_client.registry import Collector
 from windlass.parts import current_part
 
 PREFIXES = {
-    "apiserver": ("apiserver_", "etcd_", "windlass_zookeeper_"),
-    "manager": ("leader_election_", "scheduler_", "windlass_restarts"),
-    "hostagent": ("kubelet_", "storage_operation_", "windlass_dns_"),
+    "apiserver": ("apiserver_", "windlass_store_", "windlass_zookeeper_"),
+    "manager": ("leader_election_", "scheduler_", "windlass_restarts", "windlass_volume_backup_"),
+    "hostagent": ("kubelet_", "storage_operation_", "windlass_dns_", "windlass_hostagent_"),
 }
 """The metrics of only one server. In a shared process the others leave them out, or a sum would count them thrice."""
 

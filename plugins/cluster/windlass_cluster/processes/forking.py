@@ -17,8 +17,8 @@ from windlass.cli.local.processes.records import ProcessRecord, Records, spawn
 from windlass.cli.local.processes.supervisor import Supervisor, _log
 from windlass.cli.local.processes.table import RUN_MODULE
 from windlass.libc import libc
+from windlass_cluster.processes.table import SERVER
 
-SERVER = [*RUN_MODULE, "windlass.cli"]
 TEMPLATE = [*RUN_MODULE, "windlass_cluster.processes.template"]
 PR_SET_CHILD_SUBREAPER = 36
 IMPORT_SECONDS = 30.0

@@ -9,11 +9,14 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.processes import table
 from windlass.cli.local.processes.records import SINGLE_PROCESS_MODULE, ProcessRecord
 from windlass.config.cluster_plugins import NODE_VARIABLE
+from windlass.config.interpreter import OWN_PYTHON
 
+SERVER = [*table.RUN_MODULE, "windlass.cli"]
+# Without the columns that tracebacks underline, the loaded code takes 2.5 MB less.
+SINGLE_PROCESS = [OWN_PYTHON, "-X", "no_debug_ranges", "-P", "-m", SINGLE_PROCESS_MODULE]
 SHARED = "apiserver"
 GUESTS = ("manager", "hostagent")
 
@@ -25,10 +28,10 @@ class ProcessTable(table.ProcessTable):
 
     def start_together(self, commands: Sequence[Sequence[str]], environment: Mapping[str, str]) -> None:
         """Start the commands of stopped servers as one process. Raises WindlassError."""
-        servers = [command[len(WINDLASS) :] for command in commands]
+        servers = [command[len(SERVER) :] for command in commands]
         for name, *_ in servers[1:]:
             self.stop(name, 0)  # the supervisor must not restart it on its own
-        shared = [*table.RUN_MODULE, SINGLE_PROCESS_MODULE, str(self.log_dir.absolute()), *map(shlex.join, servers)]
+        shared = [*SINGLE_PROCESS, str(self.log_dir.absolute()), *map(shlex.join, servers)]
         self.start(SHARED, shared, environment)
 
     def sharing(self) -> dict[str, ProcessRecord]:
@@ -43,7 +46,7 @@ class ProcessTable(table.ProcessTable):
             variables = shared.variables if name == "hostagent" else {**shared.variables, NODE_VARIABLE: ""}
             own = self._read(name)
             if own is None or not own.running or own.pid == shared.pid:
-                found[name] = replace(shared, name=name, command=[*WINDLASS, *words], variables=variables)
+                found[name] = replace(shared, name=name, command=[*SERVER, *words], variables=variables)
         return found
 
     def get(self, name: str) -> ProcessRecord | None:

@@ -22,7 +22,6 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
-from numpy.random import Generator, default_rng
 
 from windlass.plugin.interfaces.arrays import Counts, Scores
 from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
@@ -106,8 +105,8 @@ class BatchPlanner:
         self._score_versions = framework.score_versions()
 
     @cached_property
-    def _random(self) -> Generator:
-        return default_rng(self._seed)
+    def _random(self) -> "np.random.Generator":
+        return np.random.default_rng(self._seed)
 
     def try_out(self, pod: PodInfo, more: int) -> int | Diagnosis:
         """Like `place`, for a planner that is not kept: the last pod on the only node needs no scores and no cache."""

@@ -9,6 +9,7 @@ from windlass.api.config import ApiConfig
 from windlass.certificates import LIFETIME_SECONDS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import FILE, config_option, data_dir_option, log_level_option
+from windlass.parts import PARTS
 
 
 @click.command()
@@ -75,7 +76,6 @@ def apiserver(  # noqa: PLR0913, PLR0917 - one per option
 ) -> None:
     """Serve the API over TLS, with the certificates in DATA_DIR/pki."""
     from windlass.apiserver.options import ServerOptions  # noqa: PLC0415 - keeps other commands fast to start
-    from windlass.parts import PARTS  # noqa: PLC0415
 
     options = ServerOptions(
         data_dir.root,

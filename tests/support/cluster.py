@@ -39,6 +39,11 @@ def environment_for(command, environment):
     return {**environment, **SHORT_LIVED_GO} if command[0] in ("kubectl", "docker") else environment
 
 
+def topology_options(store):
+    """Return the option of `up` that WINDLASS_SINGLE_PROCESS=1 selects, where it applies."""
+    return ["--single-process"] if os.environ.get("WINDLASS_SINGLE_PROCESS") and store != "zookeeper" else []
+
+
 @dataclass
 class Cluster:
     """A running cluster and the commands that talk to it."""
@@ -67,6 +72,7 @@ class Cluster:
             self.runtime,
             "--node-name",
             "node1",
+            *topology_options(self.store),
             *self.extra,
         ).stdout
 
@@ -190,7 +196,7 @@ class Cluster:
             yield int(found[1]), process
 
     def process(self, name: str) -> int:
-        return int(json.loads((self.data_dir / "run" / f"{name}.json").read_text())["pid"])
+        return ProcessTable(self.data_dir / "run", self.data_dir / "logs").get(name).pid
 
     def kill(self, name: str) -> None:
         """Kill one of the cluster's processes, which stays dead until the next `up`."""

@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from tests.reference.conformance import images
-from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster, topology_options
 from tests.support.machine_state import neutral_settings
 from tests.support.pods import pod_manifest
 from tests.support.registries import docker_registry
@@ -104,7 +104,8 @@ def _start_docker(machine, cgroup, ca_file):
 
 def _start_windlass(first, second, runtime):
     options = (f"--runtime={runtime}", f"--config={first.disk}/windlass.toml")
-    first.windlass("up", f"--store={STORES[runtime]}", f"--node-ip={first.host.address}", *options)
+    store = STORES[runtime]
+    first.windlass("up", f"--store={store}", f"--node-ip={first.host.address}", *topology_options(store), *options)
     lines = first.windlass("token", "create").splitlines()
     [join] = [line for line in lines if line.startswith("windlass join ")]
     second.windlass(*shlex.split(join)[1:], *options)

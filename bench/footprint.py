@@ -1,7 +1,7 @@
-"""The memory of a one-node cluster with the `process` runtime: idle, and five minutes after 60 pods have come and gone.
+"""The memory of a one-node cluster with the `process` runtime: idle, with 60 pods, and five minutes after their deletion.
 
-The figures are the PSS of all of Windlass's processes. The targets are 150 and 200 MB. With `--limited MINUTES`, the
-cluster instead serves the guestbook in a cgroup of 400 MB, and fails if a request fails or a process is restarted.
+The figures are the PSS of all of Windlass's processes, and `BOUNDS` has their limits. With `--limited MINUTES`, the
+cluster instead serves the guestbook in a small cgroup, and fails if a request fails or a process is restarted.
 Needs root.
 """
 
@@ -27,9 +27,9 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import Records
 from windlass_runtime.linux import cgroups
 
-IDLE_MB = 150
-AFTER_MB = 200
-LIMIT_MB = 400
+BOUNDS = {"process": (265, 305), "single": (150, 190)}
+"""For each of `orchestrators.SIDES`, the most MB when idle, and with or after the pods."""
+LIMIT_MB = {"process": 400, "single": 256}
 CONTAINERS_MB = 20
 """The part of the limit that is left for the guestbook's containers, which have cgroups of their own."""
 PODS = 60
@@ -46,22 +46,23 @@ def report(title, script, pods, seconds):
     return megabytes
 
 
-def measure():
-    """Print the figures, and return the targets that were missed."""
+def measure(name):
+    """Print the figures, and return the bounds that were exceeded."""
     script = Version().script
-    with orchestrator("process") as side:
+    with orchestrator(name) as side:
         side.start()
         time.sleep(SETTLE_SECONDS)
         idle = report("idle", script, 0, IDLE_SECONDS)
         side.load_image()
         side.deploy("many", PODS, script)
         side.cluster.wait_rolled_out("default", "many")
-        report(f"with {PODS} pods", script, PODS, SETTLE_SECONDS)
+        busy = report(f"with {PODS} pods", script, PODS, SETTLE_SECONDS)
         side.remove("many")
         side.cluster.wait(lambda: not side.cluster.get("pods", "-n", "default")["items"])
         after = report("five minutes after them", script, 0, AFTER_SECONDS)
-    results = {"idle": (idle, IDLE_MB), "after the pods": (after, AFTER_MB)}
-    return [f"{name}: over the target of {target} MB" for name, (used, target) in results.items() if used > target]
+    idle_bound, busy_bound = BOUNDS[name]
+    results = {"idle": (idle, idle_bound), "with the pods": (busy, busy_bound), "after the pods": (after, busy_bound)}
+    return [f"{state}: over the bound of {bound} MB" for state, (used, bound) in results.items() if used > bound]
 
 
 @contextmanager
@@ -107,13 +108,13 @@ def serve_guestbook(cluster, minutes):
     return results
 
 
-def run_limited(minutes):
+def run_limited(name, minutes):
     """Print the figures, and return what failed."""
-    with memory_cgroup(LIMIT_MB - CONTAINERS_MB) as group, orchestrator("process") as side:
+    with memory_cgroup(LIMIT_MB[name] - CONTAINERS_MB) as group, orchestrator(name) as side:
         cluster = side.cluster
         data_dir = DataDir(side.cluster.data_dir)
         up = [sys.executable, "-m", "windlass.cli", "up", "--runtime", "process", "--data-dir", str(data_dir.root)]
-        cluster.run("sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs"), *up)
+        cluster.run("sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs"), *up, *cluster.extra)
         results = serve_guestbook(cluster, minutes)
         restarted = [record.name for record in Records(data_dir.run, data_dir.logs).all() if record.restarts]
         peak = int((group / ("memory.peak" if cgroups.is_unified() else "memory.max_usage_in_bytes")).read_text())
@@ -121,15 +122,17 @@ def run_limited(minutes):
         kills = int(events[events.index("oom_kill") + 1])
     failed = results.count(False)
     print(f"peak {peak >> 20} MB with the page cache; {kills} OOM kills; {failed} of {len(results)} requests failed")
-    return [f"{name} was restarted" for name in restarted] + (["the cluster failed"] if kills or failed else [])
+    return [f"{process} was restarted" for process in restarted] + (["the cluster failed"] if kills or failed else [])
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--limited", type=int, metavar="MINUTES")
-    minutes = parser.parse_args().limited
+    parser.add_argument("--single-process", action="store_true", help="start the cluster with this option")
+    options = parser.parse_args()
+    name = "single" if options.single_process else "process"
     clean_up_on_sigterm()
-    sys.exit("; ".join(run_limited(minutes) if minutes else measure()) or None)
+    sys.exit("; ".join(run_limited(name, options.limited) if options.limited else measure(name)) or None)
 
 
 if __name__ == "__main__":

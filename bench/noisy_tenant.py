@@ -327,11 +327,12 @@ def main():
     parser.add_argument("loads", nargs="*", type=parse_load, metavar="NAME=CONNECTIONS", help=f"default: {DEFAULT}")
     parser.add_argument("--without-role", action="store_true", help="give the tenant no permissions")
     parser.add_argument("--seconds", type=int, default=90, help="longer than it takes to mark a silent Node NotReady")
+    parser.add_argument("--single-process", action="store_true", help="start the cluster with this option")
     options = parser.parse_args()
     options.loads = dict(options.loads or map(parse_load, DEFAULT.split()))
     raise_open_files_limit()
     clean_up_on_sigterm()
-    with cluster("sqlite") as (root, _):
+    with cluster("sqlite", "--single-process" if options.single_process else "--no-single-process") as (root, _):
         return 0 if uvloop.run(measure(DataDir(root), options)) else 1
 
 

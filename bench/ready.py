@@ -30,11 +30,21 @@ def processes(data_dir: Path) -> list[int]:
 
 
 @contextmanager
-def cluster(store: str):
+def cluster(store: str, *more_options: str):
     """Start a cluster with nothing deployed; yields its data directory and the seconds that it took; stop it."""
     data_dir = Path(tempfile.mkdtemp(prefix="windlass-bench-")) / "data"
     windlass = [sys.executable, "-m", "windlass.cli"]
-    options = ["--port", str(free_port()), "--node-name", "bench", "--runtime", "hollow", "--store", store]
+    options = [
+        "--port",
+        str(free_port()),
+        "--node-name",
+        "bench",
+        "--runtime",
+        "hollow",
+        "--store",
+        store,
+        *more_options,
+    ]
     started = time.monotonic()
     subprocess.run([*windlass, "up", "--data-dir", data_dir, *options], check=True, stdout=subprocess.DEVNULL)
     try:

@@ -42,13 +42,13 @@ def start_dockerd(stack, *options):
 
 
 class Windlass:
-    """`windlass up` with its defaults."""
+    """`windlass up` with its defaults, and these `options`."""
 
-    def __init__(self, runtime, directory, stack):
+    def __init__(self, runtime, directory, stack, options=()):
         environment = {**os.environ, "WINDLASS_LOG_ROOT": str(directory / "log")}
         if runtime == "docker":
             environment["DOCKER_HOST"] = start_dockerd(stack).endpoint
-        self.cluster = Cluster(directory / "data", 6443, environment, runtime=runtime)
+        self.cluster = Cluster(directory / "data", 6443, environment, runtime=runtime, extra=options)
         stack.callback(self.cluster.down, "--purge")
 
     def start(self):
@@ -213,6 +213,7 @@ SIDES = {
     "swarm": ("Swarm", Swarm),
     "nomad-docker": ("Nomad, `docker`", partial(Nomad, "docker")),
     "process": ("Windlass, `process`", partial(Windlass, "process")),
+    "single": ("Windlass, `process`, one process", partial(Windlass, "process", options=("--single-process",))),
     "nomad-exec": ("Nomad, `exec`", partial(Nomad, "exec")),
 }
 """The title and the constructor of each."""

@@ -35,6 +35,7 @@ nav:
       - manifests/storage.md
       - manifests/networks.md
       - manifests/ingress.md
+      - manifests/dns.md
       - manifests/gateway_api.md
       - manifests/scheduling.md
       - manifests/addons.md
@@ -78,6 +79,7 @@ nav:
       - extend/api_server.md
       - extend/drivers.md
       - extend/runtimes.md
+      - extend/dns_providers.md
       - extend/machine_providers.md
       - extend/restores.md
       - extend/testing.md
@@ -129,4 +131,5 @@ nav:
           - decisions/0025-forked-servers.md
           - decisions/0026-remote-file-system.md
           - decisions/0027-plugin-boundary.md
+          - decisions/0029-single-process.md
       - reference/limits.md

@@ -129,7 +129,9 @@ def test_every_manifest_passes_a_dry_run(windlass_cluster_factory, monkeypatch):
     """Blocks without `apiVersion`, such as a part of a pod or another program's file, must at least be YAML."""
     monkeypatch.syspath_prepend(ROOT / "examples/framework")
     options = {"nodes": 0, "scheduler": False, "controllers": ["serviceaccount"]}
-    windlass_cluster = windlass_cluster_factory(**options, plugins=[import_module("windlass_scripts.plugin")])
+    windlass_cluster = windlass_cluster_factory(
+        **options, plugins=[import_module("windlass_scripts.plugin"), import_module("windlass_dns.plugin")]
+    )
     found, errors = list(examples("yaml", "apiVersion:")), []
     manifests = [(place, text) for place, text in found if all(yaml.safe_load_all(text)) and IS_MANIFEST.search(text)]
     # These need the Gateway API's definitions, with which tests/apps/addons/test_traefik.py applies them.

@@ -26,6 +26,7 @@ def test_every_hook_has_one_row():
 def test_the_names_are_public(hook, names):
     modules = {anchor(public_types.title(*home)): home[0] for home in public_types.homes().values()}
     modules["diagnosis-checks"] = "windlass_diagnosis"
+    modules["the-dns-provider-interface"] = "windlass_dns"
     links = dict(re.findall(r"\[`(\w+)`\]\([\w./]+\.md#([\w-]+)\)", names))
     assert len(links) == names.count("`") // 2
     assert hook not in CONTEXTS or CONTEXTS[hook].__name__ in links

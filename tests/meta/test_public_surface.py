@@ -106,6 +106,7 @@ def public_modules():
         "windlass.testing",
         "windlass_dashboard",
         "windlass_diagnosis",
+        "windlass_dns",
         "windlass_images.public",
     }
 

@@ -65,14 +65,7 @@ def register_diagnosis_checks() -> Sequence[Any]:
 @hookimpl
 def register_restore_rules() -> Sequence[RestoreRules]:
     """Keep a restored cluster and a drill from changing the original's records."""
-    return [
-        RestoreRules(
-            PLUGIN,
-            keep="windlass_dns.restoring:keep",
-            forget_machines="windlass_dns.restoring:forget_machines",
-            silence="windlass_dns.restoring:silence",
-        )
-    ]
+    return [RestoreRules(PLUGIN, keep="windlass_dns.restoring:keep", silence="windlass_dns.restoring:silence")]
 
 
 def _build(target: str, context: Any, **services: Any) -> Any:

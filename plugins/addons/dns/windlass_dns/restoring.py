@@ -13,16 +13,16 @@ from windlass_dns.zones import domain_of, owner_of
 def keep(restore: Restore) -> None:
     """Keep the present zones and their credentials. Their status lists records that the backup does not know."""
     if restore.present is None:
+        if not restore.is_drill:
+            _disown(restore)
         return
     restore.note("keep DNS zones as they are now", restore.keep_present(ZONES))
     secrets = _secrets_of(restore.present.of(ZONES))
     restore.keep_existing(SECRETS, lambda secret: restore.name_of(secret) in secrets)
 
 
-def forget_machines(restore: Restore) -> None:
-    """Give each zone a new owner ID. Nothing here can tell whether the original cluster still runs."""
-    if restore.is_drill:
-        return
+def _disown(restore: Restore) -> None:
+    """Give each zone a new owner ID. The backup may be of another cluster, or of one that still runs."""
     for zone in restore.objects.of(ZONES):
         previous = owner_of(zone)
         zone["spec"].pop("takeOverFrom", None)

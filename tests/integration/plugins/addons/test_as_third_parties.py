@@ -38,6 +38,11 @@ MAIN_JOBS = [
         "diagnosis", f"{INTEGRATION}/diagnosis/test_why.py::test_an_error_is_printed_with_its_evidence_and_its_fix"
     ),
     main_job(
+        "dns",
+        f"{INTEGRATION}/dns/test_records.py::test_records_follow_an_ingress_and_a_service",
+        needs=["diagnosis"],
+    ),
+    main_job(
         "history",
         f"{INTEGRATION}/history/test_records.py::test_pages_have_each_pod_once_and_filters_combine",
         needs=["images"],  # for the tests' control plane

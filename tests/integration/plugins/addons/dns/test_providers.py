@@ -79,7 +79,7 @@ class TestRfc2136(ProviderConformance):
 class TestExample(ProviderConformance):
     @pytest.fixture
     def provider(self, powerdns):
-        example = runpy.run_path(str(ROOT / "plugins/addons/dns/examples/powerdns.py"))
+        example = runpy.run_path(str(ROOT / "examples/plugins/powerdns.py"))
         (registration,) = example["register_dns_providers"]()
         return registration.build(Zone(DOMAIN, {"url": powerdns.url, "api_key": API_KEY}))
 

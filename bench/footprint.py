@@ -1,4 +1,4 @@
-"""The memory of a one-node cluster with the `process` runtime: idle, with 60 pods, and five minutes after their deletion.
+"""The memory of a one-node cluster with the `process` runtime: idle, with 60 pods, and five minutes after them.
 
 The figures are the PSS of all of Windlass's processes, and `BOUNDS` has their limits. With `--limited MINUTES`, the
 cluster instead serves the guestbook in a small cgroup, and fails if a request fails or a process is restarted.

@@ -8,5 +8,5 @@ from asyncio.sslproto import SSLProtocol
 async def test_max_size_is_the_size_of_the_buffer(monkeypatch):
     monkeypatch.setattr(SSLProtocol, "max_size", 1234)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    protocol = SSLProtocol(asyncio.get_running_loop(), asyncio.Protocol(), context, None)
+    protocol = SSLProtocol(asyncio.get_running_loop(), asyncio.Protocol(), context, None, server_hostname="localhost")
     assert len(protocol.get_buffer(-1)) == 1234

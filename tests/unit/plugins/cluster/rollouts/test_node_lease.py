@@ -81,5 +81,6 @@ def test_a_restart_renews_while_the_agent_is_slow_to_start(api, monkeypatch):
     monkeypatch.setattr(rolling_restart, "_hold_sockets", lambda *_: None)
     monkeypatch.setattr(rolling_restart, "_start", lambda *_: api.written.wait(60))
     processes = SimpleNamespace(running=lambda: {"hostagent"}, end=lambda *_: None, keep_running=lambda _: None)
-    rolling_restart.restart_processes(None, None, processes, None, ["hostagent"])
+    processes.sharing = dict
+    rolling_restart.restart_processes(SimpleNamespace(single_process=False), None, processes, None, ["hostagent"])
     assert api.spec["holderIdentity"] == RESTART_HOLDER

@@ -16,7 +16,8 @@ DUE_WITHIN_SECONDS = 0.001
 
 
 class _Batch(NamedTuple):
-    due: float
+    began: float
+    seconds: float
     pods: int
 
 
@@ -28,14 +29,18 @@ class BatchTimers:
         self._batches: dict[str, _Batch] = {}
         self._waiting_pods = 0
 
-    def seconds_left(self, key: str, pods: int) -> float:
-        """Start a key's timer unless it is running, and return its remaining time."""
+    def seconds_left(self, key: str, pods: int, min_seconds: float = 0.0) -> float:
+        """Start a key's timer unless it is running, and return its remaining time.
+
+        `min_seconds` counts from the timer's start, and applies only to this call.
+        """
         now = self._clock.monotonic()
         if key not in self._batches:
             self._waiting_pods += pods
             delay = min(MAX_DELAY_SECONDS, self._waiting_pods * SECONDS_PER_POD)
-            self._batches[key] = _Batch(now + delay, pods)
-        left = self._batches[key].due - now
+            self._batches[key] = _Batch(now, delay, pods)
+        batch = self._batches[key]
+        left = batch.began + max(batch.seconds, min_seconds) - now
         return left if left > DUE_WITHIN_SECONDS else 0.0
 
     def stop(self, key: str) -> None:

@@ -1,6 +1,7 @@
 """A test cluster with the pools' controller, and a cloud in memory. This module is also the provider's plugin."""
 
 import asyncio
+import json
 import sys
 import threading
 from dataclasses import dataclass, replace
@@ -118,6 +119,7 @@ class Pooled:
     def __init__(self, factory, monkeypatch):
         self.cloud = Cloud()
         self.wrap_client = lambda client: client
+        self.has_rival = False
         self.context = None
         self._factory = factory
         self._booted = set()
@@ -133,7 +135,10 @@ class Pooled:
                 context = replace(self.context, client=self.wrap_client(self.context.client))
                 await first(run(controller.PoolController(context, first_one._registrations)), self._death.wait())
 
-        monkeypatch.setattr(controller.PoolController, "run", run_each_leader)
+        async def run_all(first_one):
+            await first(run_each_leader(first_one), *([run(first_one)] if self.has_rival else []))
+
+        monkeypatch.setattr(controller.PoolController, "run", run_all)
 
     def start(self, *manifests, nodes=0, **options):
         self.cluster = self._factory(
@@ -179,5 +184,24 @@ class Pooled:
         conditions = self.cluster.get(plural, name).get("status", {}).get("conditions")
         return (find_condition(conditions, "NodeExpected") or {}).get("reason")
 
+    def problems(self):
+        response = self.cluster.run(lambda client: client.raw("GET", "/windlass.dev/diagnosis"))
+        return {problem["reason"]: problem for problem in json.loads(response.body)["problems"]}
+
     def tokens(self):
         return [one for one in self.cluster.list("secrets", "kube-system") if one["type"].startswith("bootstrap")]
+
+
+def local_volume(node, **spec):
+    """Return a PersistentVolume on a node's disk, for the claim default/data."""
+    rule = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
+    spec = {
+        "capacity": {"storage": "1Gi"},
+        "accessModes": ["ReadWriteOnce"],
+        "storageClassName": "manual",
+        "local": {"path": "/data"},
+        "claimRef": {"namespace": "default", "name": "data"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [rule]}]}},
+        **spec,
+    }
+    return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "data"}, "spec": spec}

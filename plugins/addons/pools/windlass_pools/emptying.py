@@ -9,8 +9,9 @@ from windlass.client import Client, list_pages
 from windlass_cli.draining import drain_node
 from windlass_pools.caches import Caches
 from windlass_pools.holds import Contents
-from windlass_pools.nodes import is_ready
+from windlass_pools.nodes import is_cordoned, is_ready
 
+UNCORDONED = "its Node was uncordoned"
 BINDING_SECONDS = 2.0
 """The scheduler may have chosen the node just before it was cordoned, and still be binding that pod."""
 DRAIN_SECONDS = 600.0
@@ -27,6 +28,8 @@ async def empty_machine(name: str, context: ControllerContext, caches: Caches) -
     contents = await _read_contents(name, client, caches)
     if contents.hold() or not is_ready(contents.node):
         return contents.remains()
+    if not is_cordoned(contents.node):
+        return UNCORDONED
     await drain_node(client, name, timeout_seconds=DRAIN_SECONDS, clock=context.clock)
     # The volumes go first, while their node can delete them. Otherwise their objects would stay for ever.
     for claim in contents.fetched_claims():

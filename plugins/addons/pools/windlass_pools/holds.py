@@ -33,6 +33,20 @@ def key_of(obj: ObjView) -> str:
     return f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
 
 
+def local_volumes(name: str, node: ObjView | None, volumes: Iterable[Obj]) -> Iterator[Obj]:
+    """Yield the used volumes that are on a machine's disk. One that is only tied to its zone outlives it."""
+    labels = {**(labels_of(node) if node else {}), HOSTNAME: name}
+    itself = {"metadata": {"name": name, "labels": labels}}
+    renamed = {key: "" if value == name else value for key, value in labels.items()}
+    twin = {"metadata": {"name": "", "labels": renamed}}
+    for volume in volumes:
+        is_used = claim_ref(volume) or (volume.get("status") or {}).get("phase") != "Available"
+        is_on_disk = "local" in volume["spec"] or "hostPath" in volume["spec"]
+        is_reachable = node_terms(volume) is not None and fits_node(volume, itself)
+        if is_used and is_reachable and (is_on_disk or not fits_node(volume, twin)):
+            yield volume
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contents:
     """What is on one machine, whose `node` may be missing. `volumes` and `claims` may include other machines'."""
@@ -60,7 +74,7 @@ class Contents:
 
     def fetched_claims(self) -> list[Obj]:
         """Return the claims of finished runs on this machine, whose submitters have all their files."""
-        return [claim for claim in map(self._fetched_claim, self._local_volumes()) if claim]
+        return [claim for claim in map(self._fetched_claim, local_volumes(self.name, self.node, self.volumes)) if claim]
 
     def _holds(self) -> Iterator[str]:
         if self.node and annotations_of(self.node).get(KEEP_ANNOTATION) == "true":
@@ -74,7 +88,7 @@ class Contents:
         for claim in self.claims:
             if self.name in unsent_writes(claim):
                 yield f"it has files of claim {key_of(claim)} that are not uploaded yet"
-        for volume in self._local_volumes():
+        for volume in local_volumes(self.name, self.node, self.volumes):
             if not self._fetched_claim(volume):
                 claim = claim_ref(volume)
                 owner = f" of claim {claim.get('namespace')}/{claim.get('name')}" if claim else ""
@@ -104,19 +118,6 @@ class Contents:
         for budget in self.budgets:
             if covers(budget, pod) and not (budget.get("status") or {}).get("disruptionsAllowed"):
                 yield f"is protected by the disruption budget {budget['metadata']['name']}"
-
-    def _local_volumes(self) -> Iterable[Obj]:
-        """Return the used volumes that are tied to this machine's name. One that is tied to a zone outlives it."""
-        labels = {**(labels_of(self.node) if self.node else {}), HOSTNAME: self.name}
-        node = {"metadata": {"name": self.name, "labels": labels}}
-        renamed = {key: "" if value == self.name else value for key, value in labels.items()}
-        twin = {"metadata": {"name": "", "labels": renamed}}
-        for volume in self.volumes:
-            is_used = (volume.get("status") or {}).get("phase") != "Available"
-            is_on_disk = "local" in volume["spec"] or "hostPath" in volume["spec"]
-            is_reachable = node_terms(volume) is not None and fits_node(volume, node)
-            if is_used and is_reachable and (is_on_disk or not fits_node(volume, twin)):
-                yield volume
 
     def _fetched_claim(self, volume: ObjView) -> Obj | None:
         uid = claim_ref(volume).get("uid")

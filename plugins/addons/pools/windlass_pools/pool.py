@@ -21,12 +21,12 @@ from windlass import ApiError, ControllerContext, NotFoundError, Obj
 from windlass.aio import within
 from windlass.apis.resources import NODES
 from windlass.clock import Ages, rfc3339
-from windlass.objects import is_being_deleted, labels_of
+from windlass.objects import is_being_deleted, labels_of, set_condition
 from windlass_cluster.join_tokens import create_join_token, delete_join_token
 from windlass_pools import nodes
 from windlass_pools.caches import Caches
 from windlass_pools.calls import ProviderCalls, listed_names
-from windlass_pools.emptying import empty_machine
+from windlass_pools.emptying import UNCORDONED, empty_machine
 from windlass_pools.first_boot import new_machine
 from windlass_pools.machines import Phase, is_own, new_name, shape_of, token_identifier
 from windlass_pools.names import POOL_LABEL
@@ -36,7 +36,6 @@ from windlass_pools.record import Record
 
 LIST_SECONDS = 60.0
 CHANGING_LIST_SECONDS = 5.0
-"""While a machine is expected to appear in the list, or to leave it."""
 REPEAT_DELETE_SECONDS = 30.0
 MAX_PAUSE_SECONDS = 120.0
 """After a failed `list` or `delete`. Waiting longer would cost money."""
@@ -166,6 +165,7 @@ class Pool:
         for machine in list(self.machines):
             await self._advance_machine(machine)
         status["error"] = self._error() or problem
+        self._report_deletion()
         await self.record.save()
         self._start_operations()
         if is_being_deleted(self.record.pool) and not self.machines and self._listed and self._listed.has_succeeded:
@@ -225,8 +225,11 @@ class Pool:
         machine["isCreateOver"] = True
         if machine["phase"] == Phase.CREATING:
             machine["phase"] = Phase.STARTING.value
+        message = f"{machine['name']} could not be created: {creation.error}"
         if creation.error and machine["phase"] == Phase.STARTING:
-            self._fail(machine, "FailedCreate", f"{machine['name']} could not be created: {creation.error}")
+            self._fail(machine, "FailedCreate", message)
+        elif creation.error:  # it has joined all the same, or was given up before
+            self._event("Warning", "FailedCreate", message)
 
     def _advance_starting(self, machine: Obj, node: Obj | None) -> None:
         if node or machine["name"] in self._listed_names():
@@ -262,16 +265,13 @@ class Pool:
         if self.spec.get("paused"):
             return "the pool is paused"
         if node and not nodes.is_cordoned(node):
-            return "its Node was uncordoned"
+            return UNCORDONED
         return self.why_unreachable(machine) or self._caches.contents(machine["name"]).remains()
 
     def why_unreachable(self, machine: Obj) -> str:
         """Return why the provider could not delete a machine that runs, or ''. Its entry would be lost."""
-        if not nodes.is_ready(self._node(machine)):
-            return ""
-        if self._listed is None or self._listed.error:
-            return "the provider has not listed the machines"
-        return UNLISTED if self._is_absent(machine) else ""
+        is_unlisted = machine["name"] not in self._listed_names()
+        return UNLISTED if is_unlisted and nodes.is_ready(self._node(machine)) else ""
 
     async def _advance_deleting(self, machine: Obj) -> None:
         deletion = self._deletions.get(machine["name"])
@@ -314,7 +314,7 @@ class Pool:
             is_wanted = previous is None or previous.error or name in self._listed_names()
             if is_wanted and operations.is_due(previous, REPEAT_DELETE_SECONDS, MAX_PAUSE_SECONDS):
                 self._deletions[name] = operations.start(partial(self._delete, name), previous)
-        seconds = CHANGING_LIST_SECONDS if self.in_phase(Phase.CREATING, Phase.DELETING) else LIST_SECONDS
+        seconds = CHANGING_LIST_SECONDS if any(map(self._awaits_list, self.machines)) else LIST_SECONDS
         # A list that has ended during this sync has not been read yet.
         if self._listing is self._listed and operations.is_due(self._listing, seconds, MAX_PAUSE_SECONDS):
             self._listing = operations.start(self._list, self._listing)
@@ -343,6 +343,11 @@ class Pool:
 
     def _listed_names(self) -> frozenset[str]:
         return (self._listed.result if self._listed else None) or frozenset()
+
+    def _awaits_list(self, machine: Obj) -> bool:
+        """Return whether a machine is expected to appear in the list, or to leave it."""
+        is_known = machine["name"] in self._listed_names() or self._is_absent(machine)
+        return machine["phase"] == Phase.DELETING or not is_known
 
     def _is_being_created(self, machine: Obj) -> bool:
         return machine["name"] in self._creations and not machine.get("isCreateOver")
@@ -384,11 +389,22 @@ class Pool:
             deletion = self._deletions.get(name)
             if deletion and deletion.error:
                 return f"{name} could not be deleted: {deletion.error}"
-            if machine["phase"] == Phase.RUNNING and self._listed and self.why_unreachable(machine):
+            if machine["phase"] == Phase.RUNNING and self._is_absent(machine):
                 return f"{name} runs, but {UNLISTED}"
         cluster = self.record.status["cluster"]
         others = sorted(name for name in self._listed_names() if not is_own(name, cluster, self.name))
         return f"the provider lists {others[0][:80]!r}, which this pool has not created and ignores" if others else ""
+
+    def _report_deletion(self) -> None:
+        """Set the condition that `windlass why` shows in place of its advice to remove a finalizer."""
+        if not is_being_deleted(self.record.pool):
+            return
+        status = self.record.status
+        running = self.in_phase(Phase.RUNNING)
+        staying = (f"{machine['name']} stays, because {machine.get('message')}" for machine in running)
+        message = status["error"] or next(staying, "its machines are being deleted")
+        condition = {"type": "DeletionBlocked", "status": "True", "reason": "MachinesRemain", "message": message}
+        status["conditions"] = set_condition(status.get("conditions"), condition, rfc3339(self._clock.now()))
 
     def _node(self, machine: Obj) -> Obj | None:
         return self._caches.nodes.get("", machine["name"])

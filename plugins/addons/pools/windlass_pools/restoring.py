@@ -4,8 +4,9 @@ import uuid
 from collections.abc import Iterable
 
 from windlass import Obj
-from windlass.apis.resources import NAMESPACES, SECRETS
+from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMES, SECRETS
 from windlass.plugin.interfaces.restore import Restore
+from windlass_pools.holds import local_volumes
 from windlass_pools.names import CLUSTER_ANNOTATION, POOLS, SECRET_NAMESPACE
 
 
@@ -16,6 +17,13 @@ def keep(restore: Restore) -> None:
     secrets = _secrets_of([*restore.objects.of(POOLS), *restore.present.of(POOLS)])
     restore.note("keep machine pools as they are now", restore.keep_present(POOLS))
     restore.keep_present(SECRETS, lambda secret: restore.name_of(secret) in secrets)
+    volumes = restore.present.of(PERSISTENTVOLUMES)
+    newer = [volume for volume in volumes if restore.backup.counterpart(PERSISTENTVOLUMES, volume) is None]
+    for pool in restore.objects.of(POOLS):
+        names = [machine["name"] for machine in (pool.get("status") or {}).get("machines") or ()]
+        with_data = [name for name in names if any(local_volumes(name, restore.present.get(NODES, name), newer))]
+        if with_data:
+            _pause(restore, pool, f"the backup lacks volumes of {', '.join(with_data)}")
 
 
 def forget_machines(restore: Restore) -> None:
@@ -23,11 +31,15 @@ def forget_machines(restore: Restore) -> None:
     if restore.is_drill:
         return
     for pool in restore.objects.of(POOLS):
-        pool["spec"]["paused"] = True
-        restore.warnings.append(
-            f"machine pool {restore.name_of(pool)} is paused, and its machines may still run and cost money. "
-            "Save their data, and then remove its `spec.paused`: it deletes those that have not joined again"
-        )
+        _pause(restore, pool, "its machines may still run")
+
+
+def _pause(restore: Restore, pool: Obj, reason: str) -> None:
+    pool["spec"]["paused"] = True
+    restore.warnings.append(
+        f"machine pool {restore.name_of(pool)} is paused, because {reason}. Its machines still cost money: "
+        "save their data, and then remove `spec.paused`, after which it deletes those that seem unused"
+    )
 
 
 def silence(restore: Restore) -> None:

@@ -10,6 +10,7 @@ from windlass.kinds import (
     ApiObject,
     Bool,
     Column,
+    Condition,
     FieldError,
     Int,
     KindDefinition,
@@ -21,11 +22,12 @@ from windlass.kinds import (
     Str,
     Strategy,
     Time,
+    forbidden,
     immutable,
     invalid,
     required,
 )
-from windlass.objects import compare_quantities, is_being_deleted, is_extended, validate_qualified_name
+from windlass.objects import compare_quantities, find_condition, is_extended, validate_qualified_name
 from windlass_pools.machines import Phase
 from windlass_pools.names import POOL_LABEL, POOLS
 
@@ -99,6 +101,7 @@ class PoolStatus(ObjectSchema):
     failure = Str("Why the last machine has failed to start.")
     failures = Int("How many attempts in a row have failed.")
     failure_time = Time("When the last one failed.")
+    conditions = ListOf("`DeletionBlocked` says what a deleted pool waits for.", Condition)
     secret_name = Str("The Secret that has the pool's finalizer.")
     is_empty = Bool("Whether the pool is deleted and its last machine is gone.")
 
@@ -116,13 +119,9 @@ def _count(pool: Obj, *phases: Phase) -> int:
 
 def _state(pool: Obj) -> str:
     status = pool.get("status") or {}
-    if is_being_deleted(pool):
-        staying = (
-            f"{one['name']} stays: {one.get('message')}"
-            for one in status.get("machines") or ()
-            if one["phase"] == Phase.RUNNING
-        )
-        return "Deleting: " + (status.get("error") or next(staying, "waits for its machines to be deleted"))
+    blocked = find_condition(status.get("conditions"), "DeletionBlocked")
+    if blocked:
+        return f"Deleting: {blocked.get('message')}"
     return "Paused" if pool["spec"].get("paused") else str(status.get("error") or status.get("failure") or "OK")
 
 
@@ -153,8 +152,20 @@ class PoolStrategy(Strategy):
         return [*_limit_mistakes(spec), *_resource_mistakes(spec["resources"]), *_node_mistakes(spec)]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the provider, because another one could not delete the machines."""
-        return immutable("spec.provider.name", new["spec"]["provider"]["name"], old["spec"]["provider"]["name"])
+        """Reject changes after which the provider might not find a machine, such as another region.
+
+        A running machine shows by its Node that it still exists. A pool that fails must be open to repair.
+        """
+        provider = new["spec"]["provider"]
+        before = old["spec"]["provider"]
+        errors = immutable("spec.provider.name", provider["name"], before["name"])
+        status = old.get("status") or {}
+        is_changed = any(provider.get(key) != before.get(key) for key in ("settings", "secretName"))
+        is_busy = len(status.get("machines") or ()) > _count(old, Phase.RUNNING)
+        if is_changed and is_busy and not (status.get("error") or status.get("failure")):
+            advice = "set spec.paused, and try again when all machines run"
+            errors.append(forbidden("spec.provider", f"cannot change while machines start or leave; {advice}"))
+        return errors
 
 
 def _limit_mistakes(spec: Obj) -> Iterator[FieldError]:

@@ -199,20 +199,27 @@ def out_of_time(code: int = 0) -> Outcome:
     return Outcome(code or TIMED_OUT, "was stopped at its time limit; raise --time")
 
 
+def _awaited_machine(obj: Obj) -> str:
+    """Return what an autoscaler reports about a Job or a pod that has no node, or ''."""
+    condition = find_condition(_conditions(obj), "NodeExpected")
+    return f"it {condition.get('message', '')}" if condition else ""
+
+
 def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
     """Return what keeps a run's pods from starting, or '' if nothing is known."""
     admission = find_condition(_conditions(job), "Admitted") or {}
     if job["spec"].get("suspend"):
         return "its Job is suspended"
     if admission.get("status") == "False":
-        return str(admission.get("message", ""))
+        return _awaited_machine(job) or str(admission.get("message", ""))
     for pod in pods:
         if has_ended(pod) or is_being_deleted(pod):
             continue
         scheduling = find_condition(_conditions(pod), "PodScheduled") or {}
         waiting = _container_state(pod).get("waiting") or {}
         if scheduling.get("status") == "False":
-            return str(scheduling.get("message") or scheduling.get("reason", "")).partition(" preemption: ")[0]
+            message = str(scheduling.get("message") or scheduling.get("reason", ""))
+            return _awaited_machine(pod) or message.partition(" preemption: ")[0]
         if waiting.get("message") or waiting.get("reason", STARTING[0]) not in STARTING:
             return f"{waiting.get('reason')}: {waiting.get('message', '')}".removesuffix(": ")
     return ""

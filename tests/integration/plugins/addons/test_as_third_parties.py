@@ -59,6 +59,11 @@ MAIN_JOBS = [
         needs=["diagnosis"],
     ),
     main_job(
+        "pools",
+        f"{INTEGRATION}/pools/test_growing.py::test_a_job_gets_a_machine_and_gives_it_back",
+        needs=["diagnosis"],
+    ),
+    main_job(
         "queues",
         f"{INTEGRATION}/queues/test_queues.py::test_preemption_stops_the_whole_gang_and_is_no_failure",
     ),

@@ -21,6 +21,8 @@ CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
 COPY_SOURCES = ("PersistentVolumeClaim", "VolumeSnapshot")
 COPY_REASONS = ("ClaimDeletePending", "SnapshotDeletePending")
 API_FAILURES = ("NamespaceDeletionDiscoveryFailure", "NamespaceDeletionContentFailure")
+DELETION_BLOCKED = "DeletionBlocked"
+"""With this condition, the owner of a finalizer reports what it waits for."""
 BUILT_IN = ("foregroundDeletion", "orphan", "kubernetes.io/", "batch.kubernetes.io/", "windlass.dev/")
 
 
@@ -38,7 +40,7 @@ async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Prob
     seconds = cluster.seconds_since(rfc3339(requested)) - grace
     if seconds < STUCK_SECONDS:
         return
-    problem = await _explain(obj, seconds, cluster)
+    problem = _reported_wait(obj) or await _explain(obj, seconds, cluster)
     if problem:
         yield problem
 
@@ -98,6 +100,18 @@ async def _users(claim: Obj, cluster: ClusterReader) -> list[str]:
         for pod in await cluster.find(PODS, claim["metadata"]["namespace"])
         if claim["metadata"]["name"] in dict(claims_of(pod)) and not pod["metadata"].get("deletionTimestamp")
     ]
+
+
+def _reported_wait(obj: Obj) -> Problem | None:
+    """Return what the condition `DeletionBlocked` reports. The status of a custom resource may have any shape."""
+    status = obj.get("status")
+    conditions = status.get("conditions") if isinstance(status, dict) else None
+    for condition in conditions if isinstance(conditions, list) else ():
+        is_blocked = isinstance(condition, dict) and condition.get("type") == DELETION_BLOCKED
+        if is_blocked and condition.get("status") == "True":
+            cause = f"The deletion of {obj['kind']} {obj['metadata']['name']} waits: {condition.get('message')}."
+            return Problem(DELETION_BLOCKED, cause, "Resolve that, or wait. Removing the finalizer skips the cleanup.")
+    return None
 
 
 def _reported(namespace: Obj) -> dict[str, str]:

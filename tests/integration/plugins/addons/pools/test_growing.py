@@ -1,13 +1,12 @@
 """Which work gets a machine, by the real scheduler."""
 
-import json
-
 import pytest
 
 from tests.support.machine_pools import pool_manifest, requesting, workload
 from windlass.errors import ForbiddenError, InvalidError
 from windlass_pools.names import POOL_LABEL, POOLS
 
+pytestmark = pytest.mark.filterwarnings("ignore::windlass.testing.cluster.PluginEffectWarning")
 GPU = "nvidia.com/gpu"
 QUEUED = {"labels": {"windlass.dev/queue": "team"}}
 
@@ -17,9 +16,8 @@ def queue(**spec):
     return {"apiVersion": "scheduling.windlass.dev/v1", "kind": "Queue", "metadata": {"name": "team"}, "spec": spec}
 
 
-def problems(cluster):
-    response = cluster.run(lambda client: client.raw("GET", "/windlass.dev/diagnosis"))
-    return {problem["reason"]: problem["severity"] for problem in json.loads(response.body)["problems"]}
+def problems(pooled):
+    return {reason: problem["severity"] for reason, problem in pooled.problems().items()}
 
 
 def test_a_job_gets_a_machine_and_gives_it_back(pooled):
@@ -104,7 +102,7 @@ def test_a_queued_gang_gets_all_its_machines(pooled):
     cluster = pooled.start(pool_manifest(), queue())
     pooled.apply(workload("Job", "gang", metadata=QUEUED, parallelism=2, completions=2), seconds=4)
     assert pooled.wait_of("gang", "jobs") == "MachineStarting"
-    assert problems(cluster) == {"MachineStarting": "warning"}
+    assert problems(pooled) == {"MachineStarting": "warning"}
     names = pooled.boot()
     assert sorted(pod["spec"]["nodeName"] for pod in cluster.list("pods")) == names
     assert pooled.wait_of("gang", "jobs") is None
@@ -112,10 +110,10 @@ def test_a_queued_gang_gets_all_its_machines(pooled):
 
 @pytest.mark.parametrize("metadata", [QUEUED, {"annotations": {"windlass.dev/gang": "true"}}], ids=["queued", "plain"])
 def test_a_gang_above_the_maximum_gets_no_machine(pooled, metadata):
-    cluster = pooled.start(pool_manifest(), queue())
+    pooled.start(pool_manifest(), queue())
     pooled.apply(workload("Job", "gang", metadata=metadata, parallelism=4, completions=4), seconds=8)
     assert pooled.cloud.machines == {}
-    assert "PoolFull" in problems(cluster)
+    assert "PoolFull" in problems(pooled)
 
 
 def test_queued_work_gets_no_machines_beyond_the_queues_limit(pooled):
@@ -133,11 +131,11 @@ def test_a_queued_job_gets_no_machines_beyond_its_quota(pooled):
 
 
 def test_why_reports_a_machine_that_starts_and_a_pool_that_is_full(pooled):
-    cluster = pooled.start(pool_manifest(maximum=1), nodes=1, cpu="1")
+    pooled.start(pool_manifest(maximum=1), nodes=1, cpu="1")
     pooled.apply(requesting("first"), seconds=10)
-    assert problems(cluster) == {"MachineStarting": "warning"}
+    assert problems(pooled) == {"MachineStarting": "warning"}
     pooled.apply(requesting("second"), seconds=10)
-    assert problems(cluster) == {"MachineStarting": "warning", "PoolFull": "warning", "InsufficientResources": "error"}
+    assert problems(pooled) == {"MachineStarting": "warning", "PoolFull": "warning", "InsufficientResources": "error"}
 
 
 def test_an_overstated_size_costs_one_machine_once(pooled):

@@ -16,7 +16,8 @@ ROWS = re.findall(r"^\| [^|]+ \| \[`(\w+)`\]\(\S+\) \| ([^|]+) \| ([^|]+) \|$", 
 
 
 def test_every_hook_has_one_row():
-    sources = (path.read_text(encoding="utf-8") for path in ROOT.glob("plugins/addons/*/*/hooks.py"))
+    paths = [*ROOT.glob("plugins/addons/*/*/hooks.py"), *ROOT.glob("plugins/addons/*/*/provider.py")]
+    sources = (path.read_text(encoding="utf-8") for path in paths)
     of_addons = [hook for source in sources for hook in re.findall(r"^@hookspec.*\ndef (\w+)", source, re.MULTILINE)]
     assert "register_dashboard_pages" in of_addons
     assert sorted(row[0] for row in ROWS) == sorted([*SPECS, *of_addons])
@@ -27,6 +28,7 @@ def test_the_names_are_public(hook, names):
     modules = {anchor(public_types.title(*home)): home[0] for home in public_types.homes().values()}
     modules["diagnosis-checks"] = "windlass_diagnosis"
     modules["the-dns-provider-interface"] = "windlass_dns"
+    modules |= dict.fromkeys(["register-it", "implement-three-methods"], "windlass_pools")
     links = dict(re.findall(r"\[`(\w+)`\]\([\w./]+\.md#([\w-]+)\)", names))
     assert len(links) == names.count("`") // 2
     assert hook not in CONTEXTS or CONTEXTS[hook].__name__ in links

@@ -108,6 +108,7 @@ def public_modules():
         "windlass_diagnosis",
         "windlass_dns",
         "windlass_images.public",
+        "windlass_pools",
     }
 
 

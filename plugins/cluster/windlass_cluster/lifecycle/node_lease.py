@@ -77,6 +77,7 @@ def kept_ready(api: Api, member: Member, extend_addresses: ExtendAddresses | Non
         if not keeper.is_needed():
             yield
             return
+        api.close()  # it connects again. An API server that stops too would wait for this idle connection.
         thread = threading.Thread(target=keep, args=(keeper,))
         thread.start()
         try:

@@ -46,8 +46,8 @@ def check_single_process(cluster: Cluster) -> None:
 
 def start_single_process(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
     """Start the shared process if the cluster has the option, and none of its servers runs. Raises WindlassError."""
-    names = shareable_processes(cluster)
-    if not cluster.single_process or not processes.running().isdisjoint(names):
+    names = shareable_processes(cluster) if cluster.single_process else []
+    if not names or not processes.running().isdisjoint(names):
         return
     commands = [apiserver_command(cluster, data_dir)]
     node = ""

@@ -132,4 +132,5 @@ nav:
           - decisions/0026-remote-file-system.md
           - decisions/0027-plugin-boundary.md
           - decisions/0029-single-process.md
+          - decisions/0030-docker-sandboxes.md
       - reference/limits.md

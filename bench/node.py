@@ -4,8 +4,8 @@ Prints a Markdown table. A ratio above 1 means that Windlass is ahead. It takes 
 the programs that `make test-reference` installs.
 
 The row for exec measures commands in quick succession, for which the API server has already connected to the agent.
-With Docker and containerd, most of its time is kubectl's and the runtime's. With Docker, containerd 1.6's shims (two
-per pod) take over half of the idle CPU time.
+With Docker and containerd, most of its time is kubectl's and the runtime's. With Docker, containerd 1.6's shims take
+over half of the idle CPU time. A pod has two of them before Docker 24, and one since.
 
 - The Kubernetes node has a control plane, kubelet, kube-proxy, CoreDNS, containerd and the CNI plugin `bridge`. Its
   controllers have no client-side rate limits, and its kubelet neither evicts pods nor collects images. Each cluster has

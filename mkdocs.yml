@@ -60,6 +60,7 @@ nav:
       - operate/production.md
       - operate/multi_node.md
       - operate/unattended.md
+      - operate/pools.md
       - operate/offline.md
       - operate/high_availability.md
       - operate/monitoring.md
@@ -81,6 +82,7 @@ nav:
       - extend/runtimes.md
       - extend/dns_providers.md
       - extend/machine_providers.md
+      - extend/autoscalers.md
       - extend/restores.md
       - extend/testing.md
       - extend/publishing.md

@@ -130,7 +130,12 @@ def test_every_manifest_passes_a_dry_run(windlass_cluster_factory, monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "examples/framework")
     options = {"nodes": 0, "scheduler": False, "controllers": ["serviceaccount"]}
     windlass_cluster = windlass_cluster_factory(
-        **options, plugins=[import_module("windlass_scripts.plugin"), import_module("windlass_dns.plugin")]
+        **options,
+        plugins=[
+            import_module("windlass_scripts.plugin"),
+            import_module("windlass_dns.plugin"),
+            import_module("windlass_pools.plugin"),
+        ],
     )
     found, errors = list(examples("yaml", "apiVersion:")), []
     manifests = [(place, text) for place, text in found if all(yaml.safe_load_all(text)) and IS_MANIFEST.search(text)]

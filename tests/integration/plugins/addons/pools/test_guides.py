@@ -1,6 +1,7 @@
 """The examples of the manual, with a vendor's command line whose machines are files."""
 
 import os
+import sys
 
 import pytest
 
@@ -21,7 +22,9 @@ def test_the_examples(windlass_cluster, tmp_path):
     program.write_text(MYCLOUD.format(folder=tmp_path / "cloud"))
     program.chmod(0o700)
     environment = {**os.environ, "KUBECONFIG": str(windlass_cluster.kubeconfig)}
-    shell = Shell(environment, tmp_path, {INSTALL: "true", ": mycloud ": f": {program} "})
+    shell = Shell(
+        environment, tmp_path, {INSTALL: "true", "$ python ": f"$ {sys.executable} ", ": mycloud ": f": {program} "}
+    )
     shell.follow_example("operate/pools.md")
     shell.follow_example("extend/autoscalers.md")
     windlass_cluster.wait_for("machinepools", "large", lambda pool: pool["status"]["machines"][0].get("isCreateOver"))

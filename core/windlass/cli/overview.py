@@ -2,7 +2,6 @@
 
 import inspect
 from collections.abc import Collection, Mapping
-from difflib import get_close_matches
 from typing import get_args
 
 import click
@@ -71,6 +70,8 @@ def _with_advice(name: str, known: Collection[str]) -> str:
         return f"{error} It is a command of kubectl.{advice}"
     # difflib rates `gte` as far from `get`.
     swapped = [candidate for candidate in known if sorted(candidate) == sorted(name)]
+    from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
+
     close = [SYNONYMS[name]] if name in SYNONYMS else swapped or get_close_matches(name.lower(), known, n=2, cutoff=0.7)
     guess = f" Did you mean {' or '.join(f'`windlass {candidate}`' for candidate in close)}?" if close else ""
     return error + guess + advice

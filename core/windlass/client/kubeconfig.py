@@ -16,7 +16,6 @@ from windlass.apimachinery.parsing.simple_yaml import parse_simple_mapping
 from windlass.apimachinery.types import Obj
 from windlass.certificates import Reloader
 from windlass.client.access import fields
-from windlass.client.access.exec_plugin import ExecPlugin
 from windlass.client.access.light import LightTransport, first_ready
 from windlass.client.access.options import AccessOptions
 from windlass.client.access.waiting import Waiter
@@ -26,6 +25,7 @@ from windlass.serving.api_servers import SERVER_NAME, SERVERS_EXTENSION
 from windlass.tls import client_context, unverified_context
 
 if TYPE_CHECKING:
+    from windlass.client.access.exec_plugin import ExecPlugin
     from windlass.client.transport import HttpTransport
 
 SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
@@ -173,10 +173,12 @@ class Kubeconfig:
         with self._checking(f"user {self._context.get('user')!r}"):
             return fields.one_line({"token": token}, "token")
 
-    def _plugin(self, user: _Entry) -> ExecPlugin | None:
+    def _plugin(self, user: _Entry) -> "ExecPlugin | None":
         """As in kubectl, a token or a certificate in the file takes precedence."""
         if user.settings.get("exec") is None or self.token or user.text("client-certificate"):
             return None
+        from windlass.client.access.exec_plugin import ExecPlugin  # noqa: PLC0415 - few kubeconfigs have one
+
         return ExecPlugin(user.settings["exec"], user.file.parent, self._cluster_info(), self._tls)
 
     def _cluster_info(self) -> Obj:

@@ -3,7 +3,6 @@
 A key is an option's long name with underscores. The options themselves declare the types, so the two cannot diverge.
 """
 
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +31,8 @@ def read_options(command: click.Command, path: Path | None) -> dict[str, Any]:
         where = f"{path}: {command.name}.{key}"
         option = options.get(key)
         if option is None:
+            from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
+
             close = get_close_matches(key, options, n=1)
             raise ConfigError(
                 f"{where} is unknown; " + (f"did you mean {close[0]}?" if close else f"known: {', '.join(options)}")

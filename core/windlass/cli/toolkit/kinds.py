@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from difflib import get_close_matches
 from functools import cached_property
 
 from windlass import Obj, Resource, WindlassError
@@ -66,6 +65,8 @@ class Kinds:
         for kind in self:
             if kind.is_named(text):
                 return kind
+        from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
+
         similar = get_close_matches(text.lower(), [name for kind in self for name in kind.names], n=1, cutoff=0.75)
         advice = f'did you mean "{similar[0]}"?' if similar else missing_kind_hint() or "name an object as KIND/NAME"
         raise WindlassError(f'the server doesn\'t have a resource type "{text}"; {advice}')

@@ -3,7 +3,6 @@
 from typing import TYPE_CHECKING
 
 from windlass.cli.manifest_files import parse_files
-from windlass.cli.submission import Submission
 from windlass.cli.toolkit.scope import Scope
 from windlass.cli.toolkit.targets import Target
 from windlass.client.client import Client
@@ -12,13 +11,14 @@ from windlass.errors import ApiError, BadRequestError, ForbiddenError, NotFoundE
 
 if TYPE_CHECKING:
     from windlass.apimachinery.parsing.manifests import Manifest
+    from windlass.cli.submission import Submission
     from windlass.cli.toolkit.each_object import EachObject
 
 
 class Sender:
     """Applies or deletes a submission. The arguments, results and errors are those of `apply_manifests`."""
 
-    def __init__(self, submission: Submission, namespace: str, default_namespace: str, *, dry_run: bool) -> None:
+    def __init__(self, submission: "Submission", namespace: str, default_namespace: str, *, dry_run: bool) -> None:
         self._submission = submission
         self._namespace = namespace
         self._default_namespace = submission.namespace or default_namespace

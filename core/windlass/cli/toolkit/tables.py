@@ -1,8 +1,7 @@
 """Prints tables in kubectl's layout."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from windlass import Obj
 from windlass.cli.alignment import align_rows, column_widths
@@ -36,8 +35,7 @@ def cell_text(cell: Any) -> str:
     return f"{first}..." if newline else first
 
 
-@dataclass(frozen=True, slots=True)
-class Layout:
+class Layout(NamedTuple):
     """Turns the server's Tables of one kind into rows. `name_prefix` distinguishes kinds if several are shown."""
 
     columns: Sequence[Obj]

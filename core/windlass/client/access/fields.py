@@ -4,7 +4,6 @@ kubectl ignores a field that it does not know. A client that ignores `as`, or a 
 than its user intended, so such fields are rejected. Other unknown fields are notes or belong to other tools.
 """
 
-from difflib import get_close_matches
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -51,6 +50,8 @@ def check_names(section: str, settings: Obj) -> None:
     for name in (name for name, value in settings.items() if value and name not in FIELDS[section]):
         if name in UNSUPPORTED:
             raise ValueError(f"{name} is not supported; {UNSUPPORTED[name]}")
+        from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
+
         for close in get_close_matches(name.lower(), _SECTION_OF, n=1, cutoff=0.85):
             field, home = _SECTION_OF[close]
             advice = f"did you mean {field}?" if home == section else f"{field} belongs to the {home}"

@@ -38,7 +38,7 @@ class LoopWaiter(Waiter):
             unwatch(descriptor)
             self._events.pop(key).set()
 
-    async def call(self, function: Callable[[], T]) -> T:
+    async def call(self, function: Callable[[], T], discard: Callable[[T], None] | None = None) -> T:
         """Call a function in a thread. Unlike with `asyncio.to_thread`, Ctrl-C does not wait for it to return."""
         outcome: Future[T] = Future()
         outcome.set_running_or_notify_cancel()
@@ -49,8 +49,16 @@ class LoopWaiter(Waiter):
             except Exception as error:  # noqa: BLE001 - the caller gets it
                 outcome.set_exception(error)
 
+        def abandon(done: Future[T]) -> None:
+            if discard and not done.exception():
+                discard(done.result())
+
         threading.Thread(target=run, daemon=True).start()
-        return await asyncio.wrap_future(outcome)
+        try:
+            return await asyncio.wrap_future(outcome)
+        except asyncio.CancelledError:
+            outcome.add_done_callback(abandon)
+            raise
 
     async def let_others_run(self) -> None:
         """Yield to the event loop."""

@@ -2,8 +2,10 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
-from windlass.client.access.exec_plugin import ExecPlugin
+if TYPE_CHECKING:
+    from windlass.client.access.exec_plugin import ExecPlugin
 
 Headers = Sequence[tuple[str, str]]
 """Pairs instead of a mapping, because Impersonate-Group is repeated."""
@@ -16,7 +18,7 @@ class AccessOptions:
     server_name: str | None = None
     proxy_url: str | None = field(default=None, repr=False)
     impersonation: Headers = ()
-    plugin: ExecPlugin | None = None
+    plugin: "ExecPlugin | None" = None
 
 
 def bearer(token: str) -> Headers:

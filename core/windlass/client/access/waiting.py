@@ -50,8 +50,8 @@ class Waiter:
         if not poller.poll(None if timeout_seconds is None else min(max(timeout_seconds, 0) * 1000, 2**31 - 1)):
             raise TimeoutError("timed out")
 
-    async def call(self, function: Callable[[], T]) -> T:
-        """Return the result of a function that blocks."""
+    async def call(self, function: Callable[[], T], discard: Callable[[T], None] | None = None) -> T:  # noqa: ARG002
+        """Return the result of a function that blocks. `discard` gets it instead if the caller has been cancelled."""
         return function()
 
     async def let_others_run(self) -> None:

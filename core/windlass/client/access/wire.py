@@ -58,7 +58,7 @@ class Wire:
                 taken = tls.wrap_socket(opened, server_hostname=name or url.hostname) if tls else opened.dup()
             return cls(taken, url.netloc.rpartition("@")[2], waiter)
 
-        return await waiter.call(connect)
+        return await waiter.call(connect, discard=cls.close)
 
     def is_quiet(self) -> bool:
         """Return whether the connection is open, and has nothing to read or send."""

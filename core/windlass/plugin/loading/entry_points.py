@@ -62,7 +62,7 @@ def _is_own(folder: str) -> bool:
 
 def _read(folder: str) -> str:
     try:
-        with open(f"{folder}/entry_points.txt", encoding="utf-8", errors="replace") as file:  # noqa: PTH123 - as above
-            return file.read()
+        with open(f"{folder}/entry_points.txt", "rb", buffering=0) as file:  # noqa: PTH123 - as above
+            return file.read().decode(errors="replace").replace("\r\n", "\n")
     except OSError:
         return ""

@@ -11,7 +11,6 @@ from windlass.cli.toolkit.command import report
 from windlass.cli.toolkit.streams import whole_lines
 from windlass.client import Client
 from windlass.commands import Scope
-from windlass.plugin.hostfs.files import staging_directory
 from windlass_cli.logs.history import open_log, warn
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Source, timestamp_of
@@ -35,7 +34,9 @@ async def print_one(client: Client, source: Source, params: Mapping[str, str], p
 
 def print_merged(scope: Scope, sources: Sequence[Source], params: Mapping[str, str], printer: Printer) -> bool:
     """Print several logs, report those that cannot be read, and return whether all could."""
-    from tempfile import SpooledTemporaryFile  # noqa: PLC0415 - `print_one` does not need it
+    from tempfile import SpooledTemporaryFile  # noqa: PLC0415 - `print_one` needs neither
+
+    from windlass.plugin.hostfs.files import staging_directory  # noqa: PLC0415
 
     extents: Extents = {source: [] for source in sources}
     with SpooledTemporaryFile(MEMORY_BYTES, dir=staging_directory()) as file:

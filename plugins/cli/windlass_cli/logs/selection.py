@@ -1,7 +1,6 @@
 """Finds the existing and the deleted pods that the arguments of `windlass logs` mean."""
 
 import re
-from dataclasses import replace
 from typing import NamedTuple
 
 import click
@@ -44,10 +43,10 @@ def select(scope: Scope, target: Target | None, query: Query, *, history: bool |
         if found is not None:
             return found
     if target and target.kind.resource == PODS:
-        query = replace(query, field_selector=f"metadata.name={target.name}")
+        query = query._replace(field_selector=f"metadata.name={target.name}")
         pods = [obj]
     else:
-        query = replace(query, label_selector=pod_selector(target, obj) if target else query.label_selector)
+        query = query._replace(label_selector=pod_selector(target, obj) if target else query.label_selector)
         pods = scope.items(PODS, query.label_selector)
     if history is False or not (history or _has_period(query) or not pods or obj.get("kind") == "Job"):
         return Selection(pods, query)
@@ -107,7 +106,7 @@ def _of_cron_job(scope: Scope, target: Target, obj: Obj, query: Query, *, histor
         return bool(scheduled.fullmatch(labels_of(pod).get(JOB_NAME, "")))
 
     pods = list(filter(is_wanted, scope.items(PODS, JOB_NAME)))
-    return Selection(with_records(pods, chosen), replace(query, label_selector=JOB_NAME, is_wanted=is_wanted))
+    return Selection(with_records(pods, chosen), query._replace(label_selector=JOB_NAME, is_wanted=is_wanted))
 
 
 def _filter(target: Target) -> dict[str, str]:

@@ -34,8 +34,7 @@ class Source:
         return f"pod/{self.pod}/{self.container}"
 
 
-@dataclass(frozen=True, slots=True)
-class Query:
+class Query(NamedTuple):
     """The pods and containers to read. `params` limit the lines that are already there."""
 
     namespace: str

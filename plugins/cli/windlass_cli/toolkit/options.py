@@ -3,7 +3,6 @@
 import math
 import shlex
 from collections.abc import Mapping
-from difflib import get_close_matches
 from typing import Any
 
 import click
@@ -54,6 +53,8 @@ class AppGroup(click.Group):
         if ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0]):
             return super().resolve_command(ctx, args)
         names = ", ".join(self.list_commands(ctx))
+        from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
+
         if self._usual and not get_close_matches(args[0], self.list_commands(ctx), cutoff=0.8):
             ctx.fail(
                 f"The type is missing. Run `windlass {self._usual} {shlex.quote(args[0])} ...`. The types are {names}."

@@ -27,11 +27,12 @@ from windlass.client import Client, HttpResponse, error_of, receive_output
 from windlass.client.access.waiting import complete
 from windlass.client.channels import Channels, open_channels
 from windlass.commands import Scope, unfiltered_output
-from windlass.plugin.interfaces.exec_extras import AS_USER_COMMAND
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
 """The channels of a session. The first three are also the local file descriptors."""
 CHUNK_BYTES = 32 * 1024
+EXTRAS_SUFFIX = ".windlass.dev"
+"""Ends the names of the commands in `windlass.plugin.interfaces.exec_extras`, which a node may lack."""
 Send = Callable[[int, bytes], bool]
 """`Channels.send` for another thread. It blocks."""
 
@@ -63,7 +64,7 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
         output = stdout or sys.stdout.buffer
         async with open_channels(client, path, params) as channels:
             # A caller may try these again, so no input is read until the node's empty first message accepts them.
-            if not command or command[0] == AS_USER_COMMAND:
+            if not command or command[0].endswith(EXTRAS_SUFFIX):
                 rejection = await _receive_output(channels, output, until_accepted=True)
                 if rejection:
                     return rejection

@@ -87,6 +87,18 @@ def test_a_silent_server_times_out(server):
         send(transport, "GET", "/silent", timeout_seconds=0.01)
 
 
+async def test_a_connection_whose_request_was_cancelled_is_closed():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        opening = asyncio.ensure_future(Wire.open(url, None, None, 60, LoopWaiter()))
+        await asyncio.sleep(0)
+        opening.cancel()
+        await asyncio.wait([opening])
+        with listener.accept()[0] as peer:
+            peer.settimeout(60)
+            assert peer.recv(1) == b""
+
+
 async def test_several_tasks_send_on_a_websocket_while_another_receives(tmp_path):
     sizes = [0, 124, 125, 2**16 - 2, 2**16 - 1, *[2**20] * 12]
 

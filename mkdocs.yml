@@ -135,4 +135,5 @@ nav:
           - decisions/0027-plugin-boundary.md
           - decisions/0029-single-process.md
           - decisions/0030-docker-sandboxes.md
+          - decisions/0031-light-transport.md
       - reference/limits.md

@@ -3,7 +3,7 @@
 Each layer builds on the one before it:
 
 1. A `Transport` moves bytes, over HTTPS or into an API server in the same process. So a test runs the same client as a
-   cluster does.
+   cluster does. Commands have a lighter one, in `access/`.
 2. A `Client` has the verbs, on plain dictionaries. It raises each error response as a subclass of `ApiError`. After a
    `RequestTimeoutError`, a write may still have taken effect.
 3. An `Informer` keeps a local copy of a collection, with one list and a watch. The copy can be behind the server, even

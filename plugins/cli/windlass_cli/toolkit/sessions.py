@@ -68,7 +68,7 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
                 rejection = await _receive_output(channels, output, until_accepted=True)
                 if rejection:
                     return rejection
-            send = _send_in_loop(channels) if has_loop else lambda channel, data: complete(channels.send(channel, data))
+            send = _send_in_loop(channels) if has_loop else _send_blocking(channels)
             with ExitStack() as stack:
                 if terminal:
                     stack.enter_context(_raw_terminal())
@@ -81,6 +81,10 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
     has_loop = bool(scope.connection.kubeconfig.options.proxy_url)
     with unfiltered_output():  # the container's program draws on the terminal
         return _exit_code(scope.connection.run_without_loop(run))
+
+
+def _send_blocking(channels: Channels) -> Send:
+    return lambda channel, data: complete(channels.send(channel, data))
 
 
 def _send_in_loop(channels: Channels) -> Send:

@@ -9,6 +9,7 @@ from windlass.apis.resources import INGRESSES, SECRETS, SERVICES
 from windlass.client import KeyedLoop, own_key, split_key
 from windlass_dns.claims import Claim, annotation_errors, claims_of_ingress, claims_of_service
 from windlass_dns.events import REJECTED, HostEvents
+from windlass_dns.identity import confirm_identity
 from windlass_dns.names import FINALIZER, HOSTS_ANNOTATION, PLUGIN, SECRET_NAMESPACE, ZONES
 from windlass_dns.session import Registrations, Sessions
 from windlass_dns.tenancy import Allocation, allocate
@@ -86,6 +87,8 @@ class DnsController:
             return None
         if FINALIZER not in finalizers:
             await self._set_finalizers(zone, [*finalizers, FINALIZER])
+            return 0.0
+        if not await confirm_identity(self._context, zone):
             return 0.0
         allocation = self._allocate(zone, zones)
         secret = self._secrets.get(SECRET_NAMESPACE, zone["spec"].get("secretName", ""))

@@ -28,6 +28,7 @@ def _disown(restore: Restore) -> None:
         zone["spec"].pop("takeOverFrom", None)
         status = zone.setdefault("status", {})
         status["owner"] = str(uuid.uuid4())
+        status.pop("authorities", None)
         patch = f'{{"spec": {{"takeOverFrom": ["{previous}"]}}}}'
         restore.warnings.append(
             f"the DNS records in {domain_of(zone)} still belong to the original cluster. To point them at this one, "

@@ -89,6 +89,7 @@ class ZoneStatus(ObjectSchema):
     """What the cluster has in a zone."""
 
     owner = Str("Identifies this cluster in the zone's markers.")
+    authorities = ListOf("The CAs of the cluster that has this ID.", Str("The start of a digest."))
     observed_generation = Int("The generation that the hosts were checked against.")
     error = Str("Why the zone cannot be changed.")
     hosts = ListOf("The hosts that namespaces hold.", HostStatus)

@@ -55,7 +55,8 @@ class ZoneSync:
         any zone, for which an order with hosts in several zones may wait.
         """
         zone = await change_status(self._client, domain_of(zone), partial(_record, zone, allocation))
-        self._schedule.note_settings((zone["metadata"].get("generation"), is_deleted(zone), secret_version))
+        settings = zone["metadata"]["generation"], owner_of(zone), is_deleted(zone), secret_version
+        self._schedule.note_settings(settings)
         tasks = {
             **self._challenge_tasks(zone, longest_seconds + VALIDATION_SECONDS),
             **({} if allocation is None else _host_tasks(zone, allocation)),

@@ -92,7 +92,7 @@ def test_a_wildcard_gets_its_record_and_certificate_renews_it_and_leaves_nothing
 
         cluster.delete("ingresses", "web")
         wait_until(lambda: bind.records(DOMAIN) == before, 240, interval=0.5, details=lambda: bind.records(DOMAIN))
-        cluster.wait_for(ZONES, DOMAIN, lambda found: found["status"].keys() == {"owner", "observedGeneration"})
+        cluster.wait_for(ZONES, DOMAIN, lambda found: found["status"].keys().isdisjoint({"hosts", "challenges"}))
 
 
 @pytest.fixture

@@ -82,6 +82,18 @@ def test_a_new_leader_removes_what_an_interrupted_one_left(world):
     assert world.provider.records == set()
 
 
+@pytest.mark.parametrize("is_rotation", [False, True])
+def test_a_zone_from_a_cluster_with_another_ca_owns_nothing(published, is_rotation):
+    authorities = ["another", *status_of(published)["authorities"]] if is_rotation else ["another"]
+    status = {"status": {"authorities": authorities}}
+    published.cluster.run(lambda client: client.patch(ZONES, DOMAIN, status, subresource="status"))
+    published.cluster.advance(3)
+    published.cluster.delete("ingresses", "web")
+    published.cluster.advance(5)
+    assert (a_record(SHOP) not in published.provider.records) is is_rotation
+    assert bool(published.events("DNSOwnerChanged")) is not is_rotation
+
+
 def test_ingresses_that_are_not_served_keep_their_records(published, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(Informer, "lacks_objects", True)

@@ -2,13 +2,14 @@
 
 import pytest
 
-from tests.support.dns_zones import ADDRESS, DOMAIN, MemoryProvider, a_record, zone
+from tests.support.dns_zones import ADDRESS, DOMAIN, MemoryProvider, a_record, ingress, zone
 from windlass import DriverRegistration
 from windlass.clock import SystemClock
 from windlass_dns import ProviderError, Record
 from windlass_dns.addresses import records_for
+from windlass_dns.claims import claims_of_ingress
 from windlass_dns.ownership import marker_for
-from windlass_dns.publishing import Desired, Publisher
+from windlass_dns.publishing import Desired, Publisher, desired_for
 from windlass_dns.session import Session, redacted
 
 HOST = f"shop.{DOMAIN}"
@@ -174,7 +175,7 @@ async def test_records_stay_while_the_address_is_unknown(provider):
 
 async def test_a_host_that_loses_its_rule_loses_its_records(provider):
     await publish(provider, ADDRESS)
-    await publish(provider, wants_records=False)
+    assert (await publish(provider, wants_records=False)).state == "Reserved"
     assert provider.records == set()
 
 
@@ -183,6 +184,18 @@ async def test_a_host_that_loses_its_rule_loses_its_records(provider):
 async def test_only_a_trusted_namespace_may_certify_a_host_that_leads_elsewhere(wants_records, namespace, expected):
     provider = MemoryProvider(a_record(HOST, OTHER_ADDRESS))
     assert (await publish(provider, namespace=namespace, wants_records=wants_records)).certifiable is expected
+
+
+@pytest.mark.parametrize(("host", "is_published"), [(HOST, True), (f"x.sub.{DOMAIN}", False), ("x.other.test", False)])
+async def test_a_host_of_a_delegated_domain_gets_no_records(provider, host, is_published):
+    outcome = await publish(provider, ADDRESS, host=host, delegatedDomains=[f"sub.{DOMAIN}", "other.test"])
+    assert outcome.certifiable
+    assert bool(provider.records) is is_published
+
+
+def test_a_tls_entry_alone_requests_no_records():
+    claims = claims_of_ingress(ingress("web", secured=[HOST]))
+    assert desired_for(HOST, claims, zone(ingressAddresses=[ADDRESS])) == Desired("default", frozenset(), False, True)
 
 
 async def test_a_services_host_is_not_certifiable(provider):

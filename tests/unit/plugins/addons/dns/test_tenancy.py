@@ -96,6 +96,10 @@ def test_a_wildcard_cannot_cover_a_host_in_an_inner_zone():
     assert granted(zones, rule("a", SHOP) + rule("b", WILDCARD)) == set()
 
 
+def test_a_host_outside_all_zones_is_ignored():
+    assert allocate(DOMAIN, [holding()], rule("a", "shop.other.test")) == tenancy.Allocation()
+
+
 def test_a_host_belongs_to_its_innermost_zone():
     claims = rule("a", f"x.{SHOP}") + rule("a", f"x.my{SHOP}")
     assert granted([holding(), holding(domain=SHOP)], claims, SHOP) == {("a", f"x.{SHOP}")}

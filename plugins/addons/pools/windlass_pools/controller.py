@@ -9,7 +9,7 @@ from windlass.aio import wait_event
 from windlass.logs import get_logger
 from windlass_pools.caches import Caches, node_of
 from windlass_pools.calls import ProviderCalls, Registrations
-from windlass_pools.demand import Demand, Work
+from windlass_pools.demand import Demand, Work, lacks_capacity
 from windlass_pools.holds import has_ended, is_daemon
 from windlass_pools.machines import Phase
 from windlass_pools.models import Models
@@ -60,7 +60,7 @@ class PoolController:
             await caches.wait_settled()
             stack.callback(caches.pods.on_event(self._on_pod))
             stack.callback(caches.nodes.on_event(self._on_node))
-            stack.callback(caches.jobs.on_event(self._on_change))
+            stack.callback(caches.jobs.on_event(self._on_job))
             async with asyncio.TaskGroup() as group:
                 operations = Operations(group, self._clock, self._changed.set)
                 while True:
@@ -71,6 +71,10 @@ class PoolController:
 
     def _on_change(self, _event: str, _old: Obj | None, _new: Obj | None) -> None:
         self._changed.set()
+
+    def _on_job(self, _event: str, old: Obj | None, new: Obj | None) -> None:
+        if any(job and lacks_capacity(job) for job in (old, new)):
+            self._changed.set()
 
     def _on_node(self, _event: str, old: Obj | None, new: Obj | None) -> None:
         if (new or old or {})["metadata"]["name"] in self._machines:
@@ -86,7 +90,9 @@ class PoolController:
 
     async def _sync(self, caches: Caches, operations: Operations) -> None:
         scalings = await self._advance(caches, operations)
+        began = self._clock.monotonic()
         demand = Demand(caches)
+        reading_seconds = self._clock.monotonic() - began
         has_demand = bool(scalings and (demand.pods or demand.jobs))
         daemon_sets = caches.daemon_sets.list()
         if has_demand:
@@ -95,7 +101,8 @@ class PoolController:
         daemons = [model for model in map(self._models.of, daemon_sets) if model]
         began = self._clock.monotonic()
         plan = self._plan(scalings, work, demand, daemons, caches)
-        self._rest_seconds = max(MIN_REST_SECONDS, (self._clock.monotonic() - began) * REST_FACTOR)
+        busy_seconds = reading_seconds + self._clock.monotonic() - began
+        self._rest_seconds = max(MIN_REST_SECONDS, busy_seconds * REST_FACTOR)
         for scaling in scalings:
             await self._attempt(scaling.grow(plan))  # this also stores what the plan has retired
         self._machines = {machine["name"] for one in self._scalings.values() for machine in one.pool.machines}

@@ -55,7 +55,7 @@ class Demand:
         self._caches = caches
         self.allowances: dict[Key, int] = {}
         self.pods = [pod for pod in caches.pods_on("") if _lacks_node(pod)]
-        self.jobs = sorted(filter(_lacks_capacity, caches.jobs.list()), key=_creation)[:MAX_JOBS]
+        self.jobs = sorted(filter(lacks_capacity, caches.jobs.list()), key=_creation)[:MAX_JOBS]
 
     def work(self, models: Models) -> list[Work]:
         """Return the work by priority and then by age."""
@@ -144,7 +144,8 @@ def _lacks_node(pod: ObjView) -> bool:
     return condition.get("reason") == "Unschedulable" or _queue_reason(condition) in CAPACITY_REASONS
 
 
-def _lacks_capacity(job: ObjView) -> bool:
+def lacks_capacity(job: ObjView) -> bool:
+    """Return whether a Job waits in a Queue for something that a node could give it."""
     condition = condition_of(job, ADMITTED)
     reason = condition.get("reason") if condition.get("status") == "False" else _queue_reason(condition)
     if reason not in CAPACITY_REASONS or is_being_deleted(job) or job["spec"].get("suspend"):

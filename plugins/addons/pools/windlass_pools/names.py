@@ -8,6 +8,7 @@ SECRET_NAMESPACE = "kube-system"  # noqa: S105
 POOL_LABEL = "pools.windlass.dev/pool"
 """On a Node, the name of its pool."""
 FINALIZER = "pools.windlass.dev/machines"
+"""On a pool, from its first machine until it is deleted and has none."""
 KEEP_ANNOTATION = "pools.windlass.dev/keep"
 """On a Node, `true` keeps its machine."""
 CLUSTER_ANNOTATION = "pools.windlass.dev/cluster"

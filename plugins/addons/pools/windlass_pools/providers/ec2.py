@@ -21,6 +21,7 @@ from windlass_pools.providers.ec2_client import build_client
 from windlass_pools.providers.settings import load_settings
 
 TAG_PREFIX = "pools.windlass.dev/"
+"""Of the tags that mark an instance with its cluster, its pool and its name."""
 CLUSTER_TAG = f"{TAG_PREFIX}cluster"
 POOL_TAG = f"{TAG_PREFIX}pool"
 MACHINE_TAG = f"{TAG_PREFIX}machine"

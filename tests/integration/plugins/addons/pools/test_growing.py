@@ -32,6 +32,7 @@ def test_a_job_gets_a_machine_and_gives_it_back(pooled):
     assert pooled.tokens() == []
     cluster.advance(60)
     assert pooled.phases() == ["Running"]
+    assert "conditions" not in pooled.status()
     cluster.finish_pod(pod["metadata"]["name"])
     cluster.advance(45)
     assert (pooled.cloud.machines, pooled.phases(), cluster.list("nodes")) == ({}, [], [])

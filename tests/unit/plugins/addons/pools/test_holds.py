@@ -115,3 +115,9 @@ def test_only_the_volume_of_a_fetched_run_is_given_up(annotations, condition, po
     volume = local_volume("m", claimRef={"uid": "1"}, persistentVolumeReclaimPolicy=policy)
     found = contents(job, volumes=[volume], claims=[claim()])
     assert (not found.hold(), bool(found.fetched_claims())) == (is_dispensable, is_dispensable)
+
+
+def test_a_fetched_run_does_not_give_up_the_volume_of_another_claim():
+    job = {"metadata": {"annotations": FETCHED}, "status": {"conditions": [{"type": "Complete", "status": "True"}]}}
+    volume = local_volume("m", claimRef={"uid": "2"}, persistentVolumeReclaimPolicy="Delete")
+    assert "volume data" in contents(job, volumes=[volume], claims=[claim()]).hold()

@@ -7,6 +7,7 @@ Needs root, and takes under four minutes.
 
 import argparse
 import os
+import statistics
 import sys
 import time
 from collections import Counter
@@ -26,7 +27,8 @@ from tests.reference.node import images
 TARGET_MS = 0.1
 PODS = 100
 QUIET_SECONDS = 3
-BASELINE_SECONDS = 30
+BASELINE_PARTS = 3
+BASELINE_PART_SECONDS = 10
 SECONDS = 60
 """A multiple of the intervals of the periodic work, so that each measurement has the same share of it."""
 SERVE = "mkdir -p /tmp/www; echo ok >/tmp/www/index.html; httpd -p 8080 -h /tmp/www"
@@ -48,9 +50,8 @@ def wait_for_events(cluster):
         counts.append(cluster.request("GET", "/api/v1/events?limit=1")["metadata"].get("remainingItemCount", 0))
 
 
-def cpu_ms_per_second(cluster, script, pods, seconds=SECONDS):
+def cpu_ms_per_second(script, pods, seconds=SECONDS):
     """Wait, and return what each program has used meanwhile."""
-    wait_for_events(cluster)
     processes = cluster_processes(script, pods)
     before = read_each(cpu_seconds, processes)
     time.sleep(seconds)
@@ -58,6 +59,12 @@ def cpu_ms_per_second(cluster, script, pods, seconds=SECONDS):
     for pid, after in read_each(cpu_seconds, before).items():
         used[processes[pid].name] += 1000 * (after - before[pid]) / seconds
     return used
+
+
+def baseline_ms_per_second(script):
+    """Return each program's median with one pod. Rare work, such as releasing memory, would make pods look cheaper."""
+    parts = [cpu_ms_per_second(script, 1, BASELINE_PART_SECONDS) for _ in range(BASELINE_PARTS)]
+    return Counter({name: statistics.median(part[name] for part in parts) for name in parts[0]})
 
 
 def deploy(cluster, name, replicas, script, fields):
@@ -75,7 +82,7 @@ def deploy(cluster, name, replicas, script, fields):
 def report(title, used, baseline):
     """Print the cost of a pod, and each program's part of it. Return that cost."""
     cost = (used.total() - baseline.total()) / PODS
-    print(f"{title}: {cost:.3f} ms of CPU time per second")
+    print(f"{title}: {cost:.3f} ms of CPU time per second, and {used.total():.1f} for the whole cluster")
     for name, milliseconds in used.most_common():
         print(f"  {name:<60}{(milliseconds - baseline[name]) / PODS:7.3f}")
     return cost
@@ -96,13 +103,15 @@ def measure(checkout):
         side.load_image()
         deploy(cluster, "one", 1, script, PROBED)
         deploy(cluster, "many", PODS, script, {})
-        plain = cpu_ms_per_second(cluster, script, 1 + PODS)
+        wait_for_events(cluster)
+        plain = cpu_ms_per_second(script, 1 + PODS)
         deploy(cluster, "many", PODS, script, PROBED)
-        probed = cpu_ms_per_second(cluster, script, 1 + PODS)
+        wait_for_events(cluster)
+        probed = cpu_ms_per_second(script, 1 + PODS)
         side.remove("many")
         cluster.wait(lambda: len(cluster.get("pods")["items"]) == 1, 180)
-        # Last, because a new cluster still has work to do that would make the pods look cheaper.
-        baseline = cpu_ms_per_second(cluster, script, 1, BASELINE_SECONDS)
+        wait_for_events(cluster)
+        baseline = baseline_ms_per_second(script)  # last, because a new cluster still has work to do
     print(f"the cluster with one pod: {baseline.total():.1f} ms of CPU time per second")
     cost = report("a pod without probes", plain, baseline)
     report("a pod with a probe", probed, baseline)

@@ -39,6 +39,10 @@ class OrderError(Exception):
         self.retry_after = retry_after
 
 
+class UndecidedError(Exception):
+    """A solver cannot tell yet which hosts it accepts."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class PendingOrder:
     """An order whose challenges, `chosen` by host, have not been answered yet. `key` is the certificate's."""

@@ -4,12 +4,14 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from windlass import ApiError, NotFoundError, Obj, ObjView
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CONFIGMAPS, INGRESSCLASSES, INGRESSES, SECRETS
 from windlass.client import KeyedLoop, own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_network.acme.authority import UndecidedError
 from windlass_network.acme.history import LABEL, NAMESPACE, from_config_map
 from windlass_network.acme.issuer import Issuer, Request
 from windlass_network.acme.plan import (
@@ -23,8 +25,10 @@ from windlass_network.acme.plan import (
     patterns_of,
     requested,
 )
-from windlass_network.acme.solvers import Solvers, UndecidedError
 from windlass_network.ingress.model import served_by_us
+
+if TYPE_CHECKING:
+    from windlass_network.acme.solvers import Solvers
 
 NAME = "windlass-acme"
 CONCURRENT_ORDERS = 4
@@ -41,8 +45,8 @@ class AcmeController:
         self._client = context.client
         self._recorder = context.recorder
         self._clock = context.clock
-        self._issuer = Issuer(context)
-        self._solvers = Solvers(context.challenge_solvers, context.clock)
+        self._solvers = _load_solvers(context)
+        self._issuer = Issuer(context, self._solvers)
         self._undecided_since: dict[str, float] = {}
         self._declined: dict[str, list[str]] = {}
         """For each Secret, the wildcards that no solver has accepted."""
@@ -108,6 +112,8 @@ class AcmeController:
 
     async def _with_solvers(self, wanted: Request) -> Request:
         """Return a request with its solvers, and without the wildcards that have none. Raises UndecidedError."""
+        if self._solvers is None:
+            return wanted
         secret = wanted.secret
         self._declined.pop(secret, None)
         solvers = await self._solvers.assign(split_key(secret)[0], wanted.hosts)
@@ -143,7 +149,7 @@ class AcmeController:
 
     async def _offer_again(self, secret: str) -> float | None:
         """Reconcile a Secret once a solver accepts one of its declined wildcards. Solvers do not notify of that."""
-        if secret not in self._declined:
+        if self._solvers is None or secret not in self._declined:
             return None
         with suppress(UndecidedError):
             if await self._solvers.assign(split_key(secret)[0], self._declined[secret]):
@@ -215,6 +221,14 @@ class AcmeController:
                 CONFIGMAPS, name, namespace, resource_version=stored["metadata"]["resourceVersion"]
             )
         return None
+
+
+def _load_solvers(context: ControllerContext) -> "Solvers | None":
+    if not context.challenge_solvers:
+        return None
+    from windlass_network.acme.solvers import Solvers  # noqa: PLC0415 - most clusters have none
+
+    return Solvers(context.challenge_solvers, context.clock)
 
 
 def _requested_patterns(ingress: ObjView) -> list[str]:

@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
+from typing import TYPE_CHECKING
 
 from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj, ObjView
 from windlass.apis.resources import CONFIGMAPS, SECRETS
@@ -17,10 +18,12 @@ from windlass_network.acme.authority import Authority, OrderError, new_key, thum
 from windlass_network.acme.history import NAMESPACE, WEEK, History, from_config_map, name_of, to_config_map
 from windlass_network.acme.renewal import RenewalAdvice
 from windlass_network.acme.self_check import SelfCheck
-from windlass_network.acme.solvers import Solvers
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.challenges import ACME_ACCOUNT
 from windlass_network.ingress.model import Certificate
+
+if TYPE_CHECKING:
+    from windlass_network.acme.solvers import Solvers
 
 MAX_ERROR_CHARS = 700
 """Leaves space in an event's 1024 characters for the time of the next attempt."""
@@ -43,13 +46,13 @@ class Request:
 class Issuer:
     """Reads Secrets and histories from the API server, because a stale cache would cause a second order."""
 
-    def __init__(self, context: ControllerContext) -> None:
+    def __init__(self, context: ControllerContext, solvers: "Solvers | None") -> None:
         self._client = context.client
         self._recorder = context.recorder
         self._clock = context.clock
         self._authority = Authority(**context.config)
         self._self_check = SelfCheck(context.client, context.clock)
-        self._solvers = Solvers(context.challenge_solvers, context.clock)
+        self._solvers = solvers
         self._advice = RenewalAdvice(self._authority, context.clock)
         self._unstored: dict[str, tuple[Request, Certificate]] = {}
         """Certificates whose Secrets could not be written. The next attempt stores them instead of ordering again."""
@@ -163,7 +166,7 @@ class Issuer:
         return renewal
 
     async def _order(self, request: Request, account: bytes) -> Certificate:
-        if not request.solvers:
+        if self._solvers is None or not request.solvers:
             return await in_own_thread(self._authority.order, account, request.hosts)
         pending = await in_own_thread(self._authority.begin, account, request.hosts, frozenset(request.solvers))
         values = pending.dns_values()

@@ -1,4 +1,7 @@
-"""The plugins' solvers of DNS-01 challenges: which one validates a host, and their part in an order."""
+"""The plugins' solvers of DNS-01 challenges: which one validates a host, and their part in an order.
+
+It is imported only if a plugin has one.
+"""
 
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -6,14 +9,10 @@ from contextlib import asynccontextmanager
 from windlass import Clock, WindlassError
 from windlass.aio import within
 from windlass.plugin.interfaces.challenges import ChallengeSolver
-from windlass_network.acme.authority import OrderError
+from windlass_network.acme.authority import OrderError, UndecidedError
 
 CALL_SECONDS = 60.0
 PRESENT_SECONDS = 3600.0
-
-
-class UndecidedError(Exception):
-    """A solver cannot tell yet which hosts it accepts."""
 
 
 class Solvers:
@@ -22,9 +21,6 @@ class Solvers:
     def __init__(self, solvers: Mapping[str, ChallengeSolver], clock: Clock) -> None:
         self._solvers = solvers
         self._clock = clock
-
-    def __bool__(self) -> bool:
-        return bool(self._solvers)
 
     async def assign(self, namespace: str, hosts: Sequence[str]) -> dict[str, str]:
         """Return the name of the first solver that accepts each host, if one does. Raises UndecidedError."""

@@ -533,3 +533,10 @@ async def test_a_wildcard_over_another_namespaces_host_gets_no_certificate(world
     assert solver.calls == []
     await world.client.delete(INGRESSES, "owner", "other")
     await world.reported("CertificateIssued")
+
+
+@pytest.mark.long
+def test_the_client_and_the_manager_import_nothing_for_solvers_by_themselves():
+    program = "import sys, windlass.manager.main, windlass_network.acme.controller; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert {"windlass_network.acme.solvers", "windlass.plugin.interfaces.challenges"}.isdisjoint(modules)

@@ -128,7 +128,7 @@ def _describe(vendor: str, error: Exception) -> dict[str, Any]:
 def main() -> None:
     """Respond to requests until the input ends."""
     # Some vendors' modules call it. This one uses the list that comes with the library, and no cache.
-    tldextract.extract = tldextract.TLDExtract(suffix_list_urls=(), cache_dir=None)  # type: ignore[assignment]
+    vars(tldextract)["extract"] = tldextract.TLDExtract(suffix_list_urls=(), cache_dir=None)
     results = sys.stdout
     sys.stdout = sys.stderr
     for line in sys.stdin:

@@ -46,6 +46,9 @@ class TestRfc2136(ProviderConformance):
     def test_the_strings_of_a_text_are_joined(self, provider):
         assert provider.list_records(f"split.{DOMAIN}") == [Record(f"split.{DOMAIN}", "TXT", "onetwo")]
 
+    def test_the_server_may_have_a_name(self, bind):
+        assert Rfc2136(Zone(DOMAIN, bind.options | {"server": f"localhost:{bind.port}"})).list_records(f"ns.{DOMAIN}")
+
     def test_a_name_in_a_delegated_zone_is_an_error(self, provider):
         with pytest.raises(ProviderError, match="not authoritative"):
             provider.list_records(f"www.sub.{DOMAIN}")

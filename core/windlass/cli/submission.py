@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import cache, partial, wraps
+from importlib import import_module
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -22,7 +23,8 @@ from windlass.config import PluginsConfig, load_config
 from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.converting import Formats, is_manifest, named_failure, parse_options
-from windlass.plugin.formats import Conversion, FormatRequest
+from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
+from windlass.plugin.loading.entry_points import own_entry_points
 
 if TYPE_CHECKING:
     from windlass.client.manifests import ApplySet
@@ -158,7 +160,9 @@ def _convert(
 
         converted, conversion = asyncio.run(formats().convert(name, request))
     else:
-        converted, conversion = connection.run(lambda client: formats().convert(name, replace(request, client=client)))
+        # A third party's format may rely on an `HttpTransport`.
+        run = connection.run if has_third_parties(_plugins_config().directories) else connection.run_light
+        converted, conversion = run(lambda client: formats().convert(name, replace(request, client=client)))
     for warning in conversion.warnings:
         _warn(warning)
     return converted, conversion
@@ -191,12 +195,28 @@ def _plugins_config() -> PluginsConfig:
 
 
 def _load_formats() -> Formats:
+    config = _plugins_config()
+    selects_plugins = config.blocked or config.disabled or config.built_in is not None
+    if not selects_plugins and not has_third_parties(config.directories):
+        with suppress(ImportError):  # the plugin manager reports a damaged installation
+            return Formats(_built_in_formats(), cache(_warn))
+    return _formats_of_plugins(config)
+
+
+def _built_in_formats() -> dict[str, ManifestFormat]:
+    """Build the formats without the plugin manager, whose logs and metrics take a tenth of a redeployment to import."""
+    plugins = map(import_module, own_entry_points(BUILT_IN_FORMATS).values())
+    registrations = chain.from_iterable(plugin.register_manifest_formats() for plugin in plugins)
+    return {registration.name: registration.build({}) for registration in registrations}
+
+
+def _formats_of_plugins(config: PluginsConfig) -> Formats:
     from importlib import metadata  # noqa: PLC0415 - manifests need no plugin
 
     from windlass.plugin import hookspecs  # noqa: PLC0415
     from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415
 
-    plugins = PluginManager(_plugins_config())
+    plugins = PluginManager(config)
     own = metadata.distribution(hookspecs.PROJECT).entry_points
     # A third party's format may depend on any other plugin.
     plugins.load(None if has_third_parties(plugins.config.directories) else own.select(group=BUILT_IN_FORMATS))

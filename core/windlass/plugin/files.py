@@ -13,6 +13,7 @@ from types import ModuleType
 
 from windlass.config.cluster_plugins import extend_path
 from windlass.errors import PluginError
+from windlass.parts import PARTS
 
 SUFFIX = ".py"
 WORLD_WRITABLE = 0o002
@@ -59,8 +60,6 @@ def load_module(reference: str) -> ModuleType:
     path = Path(reference)
     if path.stat().st_mode & WORLD_WRITABLE:
         raise PluginError(f"{path} is world-writable; review its contents, then run `chmod o-w` on it")
-    from windlass.parts import PARTS  # noqa: PLC0415 - every command imports this module, and that one imports logging
-
     name = module_name(reference)
     if PARTS and getattr(sys.modules.get(name), "__file__", None) == reference:
         return sys.modules[name]  # another server has loaded it, and a second run would register its metrics twice

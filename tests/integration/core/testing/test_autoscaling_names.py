@@ -5,15 +5,18 @@ import sys
 
 import pytest
 
+from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
 from windlass import ConfigError, WindlassError, hookimpl
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, SECRETS
+from windlass.cli.local.datadir import DataDir
 from windlass.client import Client, HttpTransport
 from windlass.errors import BadRequestError, NotFoundError, UnauthorizedError
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass.tls import unverified_context
 from windlass_cli.draining import drain_node
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.join_tokens import create_join_token, delete_join_token
 from windlass_kinds.objects.volumes import UNSENT_PREFIX
 
@@ -88,6 +91,19 @@ def test_a_token_authenticates_until_it_is_deleted(cluster):
 def test_a_bad_request_for_a_token_is_rejected(cluster, options):
     with pytest.raises(BadRequestError, match="must be"):
         cluster.run(lambda client: create_join_token(client, **options))
+
+
+def test_the_command_prints_the_same_words_with_its_token(windlass_cluster_factory):
+    cluster = windlass_cluster_factory(nodes=0)
+    data_dir = DataDir(cluster.kubeconfig.parent)
+    Cluster("sqlite", "hollow", 6443, "first", "192.0.2.1", "", cluster_cidrs=("10.9.0.0/16",)).save(data_dir)
+    data_dir.kubeconfig("admin").parent.mkdir(exist_ok=True)
+    data_dir.kubeconfig("admin").write_text(cluster.kubeconfig.read_text())
+    program, verb, server, option, _, *rest = run_windlass(
+        ["token", "create", f"--data-dir={data_dir.root}"]
+    ).output.split()
+    token = cluster.run(lambda client: create_join_token(client, ttl_seconds=60))
+    assert (option, (program, verb, server, *rest)) == ("--token", token.command)
 
 
 def test_a_trial_places_gated_pods_on_a_node_that_does_not_exist(cluster):

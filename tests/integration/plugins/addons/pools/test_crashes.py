@@ -1,7 +1,8 @@
 """Kills the pools' controller before or after each of its steps, which are its writes and the provider's calls.
 
-Seed N kills it at step N // 2 of a pool's life, and at random later steps. The seed also chooses the provider's faults,
-and whether a second controller runs beside the first, as if the lease had failed. Machines are bare Node objects here.
+Half of the seeds count the steps from the pool's creation, and half from its deletion. Random kills follow the first. A
+seed also chooses the provider's faults, and whether a second controller runs beside the first, as if the lease had
+failed. Machines are bare Node objects here.
 """
 
 import asyncio
@@ -16,8 +17,14 @@ from windlass_pools.names import POOLS
 
 pytestmark = pytest.mark.filterwarnings("ignore::windlass.testing.cluster.PluginEffectWarning")
 MAXIMUM = 2
+STEPS_OF_WORK = 20
+STEPS_OF_DELETION = 12
+"""No life has fewer of either."""
 LATER_KILLS = 0.08
-IN_CI = (6, 9, 11, 26, 47)
+MAX_KILLS = 4
+FAULTY_TURNS = 5
+MAX_TURNS = 200
+IN_CI = (6, 9, 11, 55, 68)
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "cloud", "namespace": "kube-system"}}
 
 
@@ -27,15 +34,22 @@ class Killer:
     def __init__(self, pooled, seed):
         self.steps = 0
         self.kills = 0
+        self.is_pool_deleted = False
         self._pooled = pooled
-        self._first, self._is_after = divmod(seed, 2)
+        self._counts_deletion = seed >= 50
+        self._first = seed // 2 % (STEPS_OF_DELETION if self._counts_deletion else STEPS_OF_WORK)
+        self._is_after = seed % 2
         self._random = random.Random(seed)
         pooled.wrap_client = self._wrap
         pooled.cloud.on_call = self._on_call
 
     def _moment(self):
         """Return None to let a step pass, or else whether to kill after it."""
+        if self._counts_deletion and not self.is_pool_deleted:
+            return None
         self.steps += 1
+        if self.kills >= MAX_KILLS:
+            return None
         if self.kills:
             return self._random.random() < 0.5 if self._random.random() < LATER_KILLS else None
         return bool(self._is_after) if self.steps > self._first else None
@@ -82,22 +96,17 @@ def join(pooled, name):
     pooled.cluster.run(register)
 
 
-def live(pooled, seed):
-    """Run two pods, of which one leaves a volume. Then delete the pool, and at last the volume."""
-    choice = random.Random(seed)
-    cloud = pooled.cloud
-    cloud.list_delay = choice.choice([0, 5])
-    pooled.has_rival = choice.random() < 0.25
-    killer = Killer(pooled, seed)
-    pool = pool_manifest(maximum=MAXIMUM, idleSeconds=5, joinTimeoutSeconds=20, provider={"secretName": "cloud"})
-    cluster = pooled.start(SECRET, pool, controllers=["pools", "serviceaccount"])
+def run_pods(pooled, choice):
+    """Let three pods run and end, while the provider has faults. Return the machine on which one leaves a volume."""
+    cluster, cloud = pooled.cluster, pooled.cloud
     cluster.apply(*(requesting(name) for name in "abc"))
     seen = set()
     with_data = ""
-    for turn in range(12):
-        is_flaky = turn < 4 and choice.random() < 0.2
-        cloud.after = {"create": OSError("reset")} if is_flaky else {}
-        cloud.errors = {choice.choice(["create", "delete", "list"]): OSError("down")} if choice.random() < 0.1 else {}
+    for turn in range(MAX_TURNS):
+        is_faulty = turn < FAULTY_TURNS and choice.random() < 0.3
+        fault = choice.choice(["after", "create", "delete", "list"]) if is_faulty else ""
+        cloud.after = {"create": OSError("reset")} if fault == "after" else {}
+        cloud.errors = {fault: OSError("down")}
         cluster.advance(4)
         for name in sorted(cloud.machines.keys() - seen):
             seen.add(name)
@@ -109,25 +118,38 @@ def live(pooled, seed):
                     with_data = pod["spec"]["nodeName"]
                     cluster.apply(local_volume(with_data))
                 cluster.delete(PODS, pod["metadata"]["name"])
-    cloud.errors = {}
-    for pod in cluster.list(PODS):
-        cluster.delete(PODS, pod["metadata"]["name"])
+        if not cluster.list(PODS):
+            cloud.errors, cloud.after = {}, {}
+            return with_data
+    raise AssertionError(f"pods still wait: {pooled.status()}")
+
+
+def live(pooled, seed, killer):
+    """Run the pods. Then delete the pool with its Secret, and at last the volume."""
+    choice = random.Random(seed)
+    pooled.cloud.list_delay = choice.choice([0, 5])
+    pooled.has_rival = choice.random() < 0.25
+    pool = pool_manifest(maximum=MAXIMUM, idleSeconds=5, joinTimeoutSeconds=20, provider={"secretName": "cloud"})
+    cluster = pooled.start(SECRET, pool, controllers=["pools", "serviceaccount"])
+    with_data = run_pods(pooled, choice)
+    cluster.advance(choice.choice([0, 8, 20]))
     cluster.delete("secrets", "cloud", "kube-system")
+    killer.is_pool_deleted = True
     cluster.delete(POOLS, "cpu")
-    cluster.advance(30)
-    if with_data:
-        assert with_data in cloud.machines
-        cluster.delete("persistentvolumes", "data")
-        cluster.patch("persistentvolumes", "data", {"metadata": {"finalizers": None}})
+    cluster.advance(15)
+    assert with_data in pooled.cloud.machines
+    cluster.delete("persistentvolumes", "data")
+    cluster.patch("persistentvolumes", "data", {"metadata": {"finalizers": None}})
     cluster.wait_for(POOLS, "cpu", lambda found: not found, seconds=1200)
-    return killer
 
 
 @pytest.mark.parametrize("seed", range(100), ids=lambda seed: f"{'ci' if seed in IN_CI else 'release'}-{seed}")
-def test_no_machine_leaks(pooled, seed):
-    killer = live(pooled, seed)
-    print(f"STAT steps={killer.steps} kills={killer.kills} creates={len(pooled.cloud.called('create'))}")
+def test_no_machine_leaks(pooled, seed, monkeypatch):
+    monkeypatch.setattr("windlass_pools.pool.CALL_SECONDS", 15)  # a dead manager's entries expire sooner
+    killer = Killer(pooled, seed)
+    live(pooled, seed, killer)
     cloud = pooled.cloud
+    assert killer.kills
     assert cloud.machines == {}
     assert cloud.most <= MAXIMUM
     assert len(set(cloud.called("create"))) == len(cloud.called("create"))

@@ -151,6 +151,18 @@ def test_a_machine_that_the_status_lacks_counts_and_is_deleted(pooled):
     assert (len(pooled.cloud.machines), pooled.cloud.most) == (1, 1)
 
 
+def test_a_machine_that_is_found_during_a_pools_deletion_is_deleted(pooled):
+    pool = pool_manifest()
+    pool["metadata"]["finalizers"] = ["example.com/other"]
+    pooled.cloud.errors["list"] = OSError("down")
+    cluster = pooled.start(pool)
+    cluster.delete(POOLS, "cpu")
+    name = add_unrecorded(pooled)
+    pooled.cloud.errors.clear()
+    cluster.advance(30)
+    assert pooled.cloud.called("delete") == [name]
+
+
 def test_a_machine_that_the_vendor_took_back_is_replaced(pooled):
     cluster = pooled.start(pool_manifest(minimum=1, maximum=1))
     (name,) = pooled.boot()

@@ -78,6 +78,19 @@ def test_a_change_during_the_drain_keeps_the_machine(served, change):
     assert not [event for event in cluster.list("events") if event["reason"] == "Killing" and "late" in str(event)]
 
 
+def test_a_node_that_is_uncordoned_after_the_evictions_stays(served):
+    cluster = served.cluster
+    (pod,) = cluster.list("pods")
+    name = pod["metadata"]["name"]
+    cluster.patch("pods", name, {"metadata": {"finalizers": ["example.com/slow"]}})
+    uncordon(cluster)
+    cluster.wait_for("pods", name, lambda found: found["metadata"].get("deletionTimestamp"))
+    uncordon(cluster, served.name)
+    cluster.patch("pods", name, {"metadata": {"finalizers": None}})
+    cluster.advance(10)
+    assert (served.phases(), served.cloud.called("delete")) == (["Running"], [])
+
+
 def test_two_machines_do_not_both_count_on_the_other(pooled):
     cluster = pooled.start(pool_manifest(minimum=2))
     first, second = pooled.boot()

@@ -15,6 +15,8 @@ KERNEL = "Kernel threads"
 REST = "Launches and containers"
 TOTAL = "Total"
 COLUMNS = (*PROGRAMS.values(), REST, KERNEL, TOTAL)
+USER = "user"
+SYSTEM = "system"
 
 
 def children_of(pid):
@@ -37,7 +39,7 @@ def pids_of(data_dir, program):
 def _machine_seconds():
     fields = Path("/proc/stat").read_text().split()[1:8]
     user, nice, system, _idle, _waiting, interrupts, soft_interrupts = map(int, fields)
-    return (user + nice + system + interrupts + soft_interrupts) / TICKS
+    return {USER: (user + nice) / TICKS, SYSTEM: (system + interrupts + soft_interrupts) / TICKS}
 
 
 def _process_seconds(data_dir):
@@ -48,13 +50,15 @@ def _process_seconds(data_dir):
         for pid in pids:
             with suppress(OSError):  # it has exited
                 fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-                seconds[title, pid] = sum(map(int, fields[11:15])) / TICKS
+                user, system, children_user, children_system = map(int, fields[11:15])
+                seconds[title, USER, pid] = (user + children_user) / TICKS
+                seconds[title, SYSTEM, pid] = (system + children_system) / TICKS
     return seconds
 
 
 @contextmanager
 def cpu_time(data_dir):
-    """Yield a Counter that afterwards has the seconds for each of the `COLUMNS`.
+    """Yield a Counter that afterwards has the seconds by one of the `COLUMNS` and by `USER` or `SYSTEM`.
 
     `REST` is what the other columns leave of the machine's total, so the machine must be otherwise idle.
     """
@@ -62,11 +66,12 @@ def cpu_time(data_dir):
     before = _process_seconds(data_dir)
     machine_before = _machine_seconds()
     yield used
-    for (title, pid), seconds in _process_seconds(data_dir).items():
-        used[title] += seconds - before.get((title, pid), 0)
-    total = _machine_seconds() - machine_before
-    used[REST] = total - used.total()
-    used[TOTAL] = total
+    for (title, mode, pid), seconds in _process_seconds(data_dir).items():
+        used[title, mode] += seconds - before.get((title, mode, pid), 0)
+    for mode, seconds in _machine_seconds().items():
+        total = seconds - machine_before[mode]
+        used[REST, mode] = total - sum(used[column, mode] for column in COLUMNS)
+        used[TOTAL, mode] = total
 
 
 @contextmanager

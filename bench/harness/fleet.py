@@ -1,6 +1,7 @@
 """Many web servers in Deployments, and a watch that counts those that are ready."""
 
 import asyncio
+import re
 import sys
 import time
 from collections import Counter
@@ -14,6 +15,7 @@ REPLICAS = 50
 POLL_SECONDS = 0.1
 PROGRESS_SECONDS = 20
 STALL_SECONDS = 300
+WRITES = re.compile(r'apiserver_request_total\{.*resource="(\w+)".*verb="(?:POST|PUT|PATCH|APPLY|DELETE)".*\} (\S+)')
 
 
 def service(name):
@@ -92,6 +94,14 @@ class Fleet:
 
     async def delete(self):
         await self._client.delete_collection(DEPLOYMENTS, NAMESPACE)
+
+    async def writes(self):
+        """Return the API server's count of write requests, by resource."""
+        response = await self._client.raw("GET", "/metrics")
+        found = Counter()
+        for resource, count in WRITES.findall(response.body.decode()):
+            found[resource] += int(float(count))
+        return found
 
 
 async def time_progress(done, count):

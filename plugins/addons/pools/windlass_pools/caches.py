@@ -103,7 +103,7 @@ def _marked_keys(obj: ObjView) -> list[str]:
 
 def _volume_keys(volume: ObjView) -> list[str]:
     """Return the nodes that a volume names, or `ANY` if other labels select them."""
-    keys = []
+    keys: list[str] = []
     for term in node_terms(volume) or ():
         rules = [*(term.get("matchExpressions") or ()), *(term.get("matchFields") or ())]
         named = [rule for rule in rules if rule["key"] in NAME_KEYS and rule["operator"] == "In"]

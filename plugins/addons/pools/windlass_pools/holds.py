@@ -90,8 +90,8 @@ class Contents:
                 yield f"it has files of claim {key_of(claim)} that are not uploaded yet"
         for volume in local_volumes(self.name, self.node, self.volumes):
             if not self._fetched_claim(volume):
-                claim = claim_ref(volume)
-                owner = f" of claim {claim.get('namespace')}/{claim.get('name')}" if claim else ""
+                reference = claim_ref(volume)
+                owner = f" of claim {reference.get('namespace')}/{reference.get('name')}" if reference else ""
                 yield f"it has the volume {volume['metadata']['name']}{owner}"
 
     def _pod_hold(self, pod: ObjView) -> str:

@@ -208,13 +208,13 @@ def _host_of(authorization: messages.AuthorizationResource) -> str:
 
 def _describe_validation(error: errors.ValidationError) -> str:
     failed = [
-        (_host_of(authorization), challenge)
+        (_host_of(authorization), challenge.chall, challenge.error.detail)
         for authorization in error.failed_authzrs
         for challenge in authorization.body.challenges
         if challenge.error
     ]
-    failures = "; ".join(f"{host} failed validation: {challenge.error.detail}" for host, challenge in failed)
-    if failed and all(isinstance(challenge.chall, challenges.DNS01) for _host, challenge in failed):
+    failures = "; ".join(f"{host} failed validation: {detail}" for host, _kind, detail in failed)
+    if failed and all(isinstance(kind, challenges.DNS01) for _host, kind, _detail in failed):
         return f"{failures}. The zone's public name servers must serve the challenge's TXT record"
     return f"{failures}. Port 80 of each host's address must reach the ingress"
 

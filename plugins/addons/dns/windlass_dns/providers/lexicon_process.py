@@ -40,7 +40,8 @@ def _build(request: dict[str, Any]) -> Any:
     if unknown:
         raise RequestError(f"{vendor} has no option {unknown[0]}; it has {', '.join(defaults)}")
     settings = {"provider_name": vendor, "domain": request["domain"], "ttl": request["ttl"]}
-    provider = provider_class(ConfigResolver().with_dict({**settings, vendor: defaults | request["options"]}))
+    resolver = ConfigResolver()  # type: ignore[no-untyped-call]
+    provider = provider_class(resolver.with_dict({**settings, vendor: defaults | request["options"]}))
     changed = [*request.get("remove", ()), *request.get("add", ())]
     _keep_absolute(provider, {value for _name, record_type, value in changed if record_type == "CNAME"})
     return provider

@@ -48,7 +48,8 @@ CPU_PERIOD_MICROS = 100_000
 MIN_CPU_QUOTA = 1_000
 """The kernel rejects a quota below 1 ms."""
 LOG_FILES = 5
-LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": str(LOG_FILES)}}
+LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": str(LOG_FILES), "compress": "false"}}
+"""It overrides the daemon's `log-opts`. The history would miss a rotated file that is compressed."""
 DAEMON_OVERRIDES = {"Init": False, "UsernsMode": "host"}
 """Daemon defaults that must not apply to pods: `init` replaces pid 1, and `userns-remap` makes volumes unreadable."""
 SHIM_GROUP = "io.containerd.runc.v2.group"

@@ -133,7 +133,7 @@ nav:
           - decisions/0025-forked-servers.md
           - decisions/0026-remote-file-system.md
           - decisions/0027-plugin-boundary.md
-          - decisions/0029-single-process.md
-          - decisions/0030-docker-sandboxes.md
-          - decisions/0031-light-transport.md
+          - decisions/0028-single-process.md
+          - decisions/0029-docker-sandboxes.md
+          - decisions/0030-light-transport.md
       - reference/limits.md

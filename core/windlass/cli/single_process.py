@@ -1,4 +1,4 @@
-"""`python -m windlass.cli.single_process LOG_DIR COMMAND...` runs several servers in one interpreter (decision 0029).
+"""`python -m windlass.cli.single_process LOG_DIR COMMAND...` runs several servers in one interpreter (decision 0028).
 
 Each COMMAND is what would follow `windlass` in a process of its own. The servers still talk only through the API. Each
 has its own thread and event loop, so one that blocks does not stop the others.

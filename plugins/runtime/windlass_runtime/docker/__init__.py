@@ -1,6 +1,6 @@
 """The `docker` runtime. Docker has no pods, so a sandbox is a container of the pause image, which the others join.
 
-A pod with one container needs it too, as decision 0030 explains.
+A pod with one container needs it too, as decision 0029 explains.
 
 Start at `driver.py`. `translate.py` is its pure part, from CRI's configurations to Docker's requests and back. Docker's
 restart policies are not used, because the agent decides about restarts. Its networks are used only by `presence/`,

@@ -16,6 +16,8 @@ UNSENT_NOTES = "agent/*/unsent-claims/[!.]*"
 """Each has NAMESPACE/NAME of a remote claim, and the last report of the files that only this machine has."""
 RETAINED_NOTES = "agent/*/volumes/local/.retained/[!.]*"
 """Each has a path outside the data directory, and on the next line what to know about it."""
+PLUGINS_NOTES = "outlives-purge/[!.]*"
+"""Each has one line about what a plugin has created elsewhere, and only the running cluster can remove."""
 
 
 def describe_volumes(data_dir: DataDir) -> list[str]:
@@ -51,6 +53,11 @@ def describe_retained(data_dir: DataDir) -> list[str]:
     for record in data_dir.root.glob(REMOTE_DRIVERS):
         notes[str(record)] = f"the data of remote volumes ({record.name}) is not deleted; it stays on their servers"
     return sorted({note for path, note in notes.items() if os.path.exists(path)})  # noqa: PTH110 - never raises
+
+
+def describe_abandoned(data_dir: DataDir) -> list[str]:
+    """Return what plugins have created elsewhere, such as machines, and would abandon in a purge."""
+    return sorted(read_or_empty(path).strip() for path in data_dir.root.glob(PLUGINS_NOTES))
 
 
 def docker_links(data_dir: DataDir) -> list[Path]:

@@ -6,6 +6,7 @@ PLUGIN = "windlass-dns"
 ZONES = Resource("dns.windlass.dev", "v1", "dnszones", namespaced=False)
 SECRET_NAMESPACE = "kube-system"  # noqa: S105
 FINALIZER = "dns.windlass.dev/records"
+"""Keeps a DNSZone until its records are removed."""
 HOSTS_ANNOTATION = "dns.windlass.dev/hosts"
 ACME_ANNOTATION = "windlass.dev/tls-acme"
 ALL_NAMESPACES = "*"

@@ -17,6 +17,7 @@ from windlass_pools.names import POOLS
 from windlass_pools.operations import Operations
 from windlass_pools.planning import Plan, Planner
 from windlass_pools.pool import Pool
+from windlass_pools.purge_note import PurgeNote
 from windlass_pools.record import Record
 from windlass_pools.scaling import Scaling, leaving
 from windlass_pools.trials import Trials
@@ -46,6 +47,7 @@ class PoolController:
         self._changed = asyncio.Event()
         self._scalings: dict[str, Scaling] = {}
         self._machines: set[str] = set()
+        self._purge_note = PurgeNote()
         self._used: set[str] = set()
         self._review_at = 0.0
         self._rest_seconds = MIN_REST_SECONDS
@@ -55,6 +57,9 @@ class PoolController:
         """Run until cancelled."""
         with ExitStack() as stack:
             stack.callback(self._pools.on_event(self._on_change, replay=True))
+            await self._pools.wait_synced()
+            if not self._pools.list():
+                await self._purge_note.update(())  # another leader may have deleted the last pool
             await self._changed.wait()
             caches = Caches(self._context.informers)
             await caches.wait_settled()
@@ -106,6 +111,7 @@ class PoolController:
         for scaling in scalings:
             await self._attempt(scaling.grow(plan))  # this also stores what the plan has retired
         self._machines = {machine["name"] for one in self._scalings.values() for machine in one.pool.machines}
+        await self._purge_note.update(self._machines)
         if len(scalings) == len(self._scalings):
             await self._attempt(report_waits(work, plan.waits, self._context, caches))
 

@@ -27,7 +27,7 @@ from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.rollout_helper import stop_helper
-from windlass_cluster.volumes import describe_retained, describe_volumes
+from windlass_cluster.volumes import describe_abandoned, describe_retained, describe_volumes
 from windlass_cluster.zookeeper.member_dir import MemberDir
 
 POD_GRACE_SECONDS = 30.0
@@ -124,13 +124,15 @@ def _warn_in_project_directory() -> None:
 
 
 def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
-    """List the volumes that a purge deletes. On a terminal, raise Abort unless the user confirms."""
+    """List what a purge deletes or abandons. On a terminal, raise Abort unless the user confirms."""
     volumes = describe_volumes(data_dir)
-    if not volumes:
-        return
-    warn("\n  ".join(["--purge deletes the data of:", *volumes]))
-    if not yes and _has_user():
-        confirm("Delete it?")
+    abandoned = describe_abandoned(data_dir)
+    if volumes:
+        warn("\n  ".join(["--purge deletes the data of:", *volumes]))
+    if abandoned:
+        warn("\n  ".join(["--purge does not remove:", *abandoned]))
+    if (volumes or abandoned) and not yes and _has_user():
+        confirm("Delete it?" if volumes else "Continue?")
 
 
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:

@@ -126,6 +126,14 @@ def test_purge_names_the_data_that_it_leaves(data_dir, tmp_path):
     assert "the Docker volume stays" in windlass(data_dir, "down", "--purge").stdout.splitlines()
 
 
+def test_purge_asks_before_it_abandons_what_a_plugin_has_created(data_dir):
+    (data_dir.root / "outlives-purge").mkdir()
+    (data_dir.root / "outlives-purge/pools").write_text("the machine cpu-1\n")
+    session = on_terminal(f"down --purge --data-dir {data_dir.root}", ("Continue?", "n\n"))
+    assert "--purge does not remove:\n  the machine cpu-1\n" in session.screen
+    assert data_dir.root.exists()
+
+
 def test_advice_to_purge_names_the_data(data_dir, with_volumes):
     result = windlass(data_dir, "join", "127.0.0.1:1", "--token", "a.b", "--ca-cert-hash", "sha256:0")
     assert f"`windlass down --purge` (which deletes the data of {', '.join(with_volumes)})" in str(result.error)

@@ -3,7 +3,10 @@
 import pytest
 
 from tests.support.machine_pools import local_volume, pool_manifest, requesting, workload
+from tests.support.waiting import wait_until
+from windlass.cli.local.datadir import DataDir
 from windlass.errors import NotFoundError
+from windlass_cluster.volumes import describe_abandoned
 from windlass_pools.names import KEEP_ANNOTATION, POOLS
 
 GONE_SECONDS = 50
@@ -45,6 +48,16 @@ def test_a_machine_is_drained_once_its_pods_fit_elsewhere(served):
     cluster.advance(GONE_SECONDS)
     assert served.cloud.machines == {}
     assert [pod["spec"]["nodeName"] for pod in cluster.list("pods")] == ["node1"]
+
+
+def test_a_purge_would_name_a_machine_until_it_is_deleted(request, tmp_path, monkeypatch):
+    monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
+    served = request.getfixturevalue("served")
+    (note,) = wait_until(lambda: describe_abandoned(DataDir(tmp_path)))
+    assert note.endswith(f": {served.name}")
+    uncordon(served.cluster)
+    served.cluster.advance(15 + 2 * GONE_SECONDS)
+    wait_until(lambda: not describe_abandoned(DataDir(tmp_path)))
 
 
 def test_a_disruption_budget_keeps_a_machine_uncordoned(served):

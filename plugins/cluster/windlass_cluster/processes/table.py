@@ -71,6 +71,14 @@ class ProcessTable(table.ProcessTable):
         names = names or tuple(record.name for record in self.all())
         super().keep_running(*dict.fromkeys(SHARED if name in sharing else name for name in names))
 
+    def exit_reason(self, name: str) -> str:
+        """Describe how a stopped process exited."""
+        reason = super().exit_reason(name)
+        sharing = self.sharing()
+        if name not in sharing:
+            return reason
+        return f"{reason} (any of {', '.join(sharing)} may be the cause, because they share the process)"
+
     def end(self, name: str, grace_seconds: float) -> None:
         """Stop a recorded process and keep its record, which shows that `down` has something to clean up."""
         sharing = self.sharing()

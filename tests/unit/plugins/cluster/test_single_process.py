@@ -60,6 +60,11 @@ def test_stopping_one_server_leaves_the_records_that_down_needs(table):
     assert [record.variables[NODE_VARIABLE] for record in table.all()] == ["", "node1"]
 
 
+def test_an_exit_is_not_blamed_on_one_server(table):
+    table.get("manager").stop(10)
+    assert "any of apiserver, hostagent, manager may be the cause" in table.exit_reason("apiserver")
+
+
 def test_a_server_that_runs_alone_is_not_taken_for_a_part_of_a_crashed_process(table):
     table.get("apiserver").stop(10)
     agent = table.start("hostagent", SLEEPER)

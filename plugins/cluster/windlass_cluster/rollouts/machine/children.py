@@ -33,11 +33,13 @@ def run_child(host: Host, title: str, command: Sequence[str], seconds: float, pl
                 preexec_fn=_die_with_parent,
             ).returncode
             failure = f"{title} failed" if code else ""
+            reason = f"it exited with code {code} and no message; a plugin may have ended the process"
         except subprocess.TimeoutExpired:
             failure = f"{title} did not finish within {seconds:g} s"
+            reason = ""
         if failure:
             output.seek(0)
-            text = output.read().decode(errors="replace").strip()[-MAX_OUTPUT_CHARACTERS:]
+            text = output.read().decode(errors="replace").strip()[-MAX_OUTPUT_CHARACTERS:] or reason
             raise RolloutError(f"{failure}: {text}" if text else failure)
 
 

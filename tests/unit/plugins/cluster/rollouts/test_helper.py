@@ -292,6 +292,11 @@ def test_a_process_that_exits_or_stops_does_not_settle(host):
         health.settle(host.processes, exits, 0)
 
 
+def test_a_child_that_fails_silently_is_reported_with_its_exit_code(host):
+    with pytest.raises(RolloutError, match=r"^checking failed: it exited with code 3 and no message"):
+        run_child(host, "checking", ["sh", "-c", "exit 3"], 600)
+
+
 def test_a_child_that_fails_is_reported_with_its_output(host):
     with pytest.raises(RolloutError, match=r"^checking failed: the reason$"):
         run_child(host, "checking", ["sh", "-c", "echo the reason >&2; exit 1"], 600)

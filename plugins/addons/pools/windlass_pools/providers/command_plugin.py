@@ -6,7 +6,7 @@ from windlass import hookimpl
 from windlass_pools import Provider, ProviderContext, ProviderRegistration
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.5.0"
+windlass_minimum_version = "0.6.0"
 
 
 def _build(context: ProviderContext) -> Provider:

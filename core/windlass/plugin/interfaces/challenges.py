@@ -18,6 +18,8 @@ class ChallengeSolver(Protocol):
 
         The namespace gets the certificate's key, whatever the host leads to. The client only checks that no other
         namespace's Ingress has the host, so accept only what belongs to this one. It is called often.
+
+        The order waits for as long as the result is None. After two minutes of failures, it uses HTTP-01 if it can.
         """
         ...
 

@@ -43,6 +43,10 @@ class UndecidedError(Exception):
     """A solver cannot tell yet which hosts it accepts."""
 
 
+class SolverError(UndecidedError):
+    """A solver has failed, so it is unknown whether any of the hosts are its own."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class PendingOrder:
     """An order whose challenges, `chosen` by host, have not been answered yet. `key` is the certificate's."""

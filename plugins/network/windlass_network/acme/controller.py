@@ -11,7 +11,7 @@ from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CONFIGMAPS, INGRESSCLASSES, INGRESSES, SECRETS
 from windlass.client import KeyedLoop, own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_network.acme.authority import UndecidedError
+from windlass_network.acme.authority import SolverError, UndecidedError
 from windlass_network.acme.history import LABEL, NAMESPACE, from_config_map
 from windlass_network.acme.issuer import Issuer, Request
 from windlass_network.acme.plan import (
@@ -34,7 +34,7 @@ NAME = "windlass-acme"
 CONCURRENT_ORDERS = 4
 SELF_CHECK_SECONDS = 2.0
 UNDECIDED_SECONDS = 120.0
-"""How long an order waits for a solver's decision, unless it has a wildcard and so cannot do without."""
+"""How long an order waits for a solver before a warning. If the solver fails, the order then uses HTTP-01 if it can."""
 SOLVER_POLL_SECONDS = 10.0
 
 
@@ -48,6 +48,7 @@ class AcmeController:
         self._solvers = _load_solvers(context)
         self._issuer = Issuer(context, self._solvers)
         self._undecided_since: dict[str, float] = {}
+        self._warned_at: dict[str, float] = {}
         self._declined: dict[str, list[str]] = {}
         """For each Secret, the wildcards that no solver has accepted."""
         informer = context.informers.informer
@@ -97,7 +98,7 @@ class AcmeController:
         try:
             request = await self._with_solvers(wanted)
         except UndecidedError as error:
-            seconds = self._wait_for_solver(wanted, str(error))
+            seconds = self._wait_for_solver(wanted, error)
             if seconds:
                 return seconds
             request = wanted
@@ -118,6 +119,7 @@ class AcmeController:
         self._declined.pop(secret, None)
         solvers = await self._solvers.assign(split_key(secret)[0], wanted.hosts)
         self._undecided_since.pop(secret, None)
+        self._warned_at.pop(secret, None)
         declined = [host for host in wanted.hosts if is_wildcard(host) and host not in solvers]
         if declined:
             self._declined[secret] = declined
@@ -132,7 +134,7 @@ class AcmeController:
         holders = frozenset(holder for holder in wanted.holders if holder.partition("/")[2] not in declined)
         return replace(wanted, hosts=hosts, holders=holders, solvers=solvers)
 
-    def _wait_for_solver(self, wanted: Request, reason: str) -> float:
+    def _wait_for_solver(self, wanted: Request, reason: UndecidedError) -> float:
         """Report that a solver has not decided. Return when to call it again, or 0 to use HTTP-01."""
         now = self._clock.monotonic()
         message = f"the order for Secret {wanted.secret} waits: {reason}"
@@ -141,11 +143,14 @@ class AcmeController:
             self._report(wanted, "Normal", "CertificatePending", message)
         if now - self._undecided_since[wanted.secret] < UNDECIDED_SECONDS:
             return SELF_CHECK_SECONDS
-        if any(map(is_wildcard, wanted.hosts)):
+        if isinstance(reason, SolverError) and not any(map(is_wildcard, wanted.hosts)):
+            self._report(wanted, "Warning", "SolverSkipped", f"Secret {wanted.secret} uses HTTP-01, because {reason}")
+            return 0.0
+        warned_at = self._warned_at.get(wanted.secret)
+        if warned_at is None or now - warned_at >= REPEAT_SECONDS:
+            self._warned_at[wanted.secret] = now
             self._report(wanted, "Warning", "CertificateFailed", message)
-            return UNDECIDED_SECONDS
-        self._report(wanted, "Warning", "SolverSkipped", f"Secret {wanted.secret} uses HTTP-01, because {reason}")
-        return 0.0
+        return SOLVER_POLL_SECONDS
 
     async def _offer_again(self, secret: str) -> float | None:
         """Reconcile a Secret once a solver accepts one of its declined wildcards. Solvers do not notify of that."""

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from windlass import Clock, WindlassError
 from windlass.aio import within
 from windlass.plugin.interfaces.challenges import ChallengeSolver
-from windlass_network.acme.authority import OrderError, UndecidedError
+from windlass_network.acme.authority import OrderError, SolverError, UndecidedError
 
 CALL_SECONDS = 60.0
 PRESENT_SECONDS = 3600.0
@@ -32,9 +32,9 @@ class Solvers:
             try:
                 accepted = await within(self._clock, CALL_SECONDS, solver.accepted_hosts(namespace, remaining))
             except (WindlassError, OSError) as error:
-                raise UndecidedError(f"the solver {name} failed: {error}") from error
+                raise SolverError(f"the solver {name} failed: {error}") from error
             if accepted is None:
-                raise UndecidedError(f"the solver {name} has not checked its hosts yet")
+                raise UndecidedError(f"the solver {name} has not checked its hosts yet; other events may show why")
             assigned.update(dict.fromkeys(set(accepted).intersection(remaining), name))
         return assigned
 

@@ -457,6 +457,8 @@ class Solver:
         self.errors = {}
 
     async def accepted_hosts(self, _namespace, _hosts):
+        if "accept" in self.errors:
+            raise self.errors["accept"]
         return self.accepted
 
     async def present_challenges(self, values):
@@ -516,11 +518,20 @@ async def test_a_declined_wildcard_is_ordered_once_it_is_accepted(world, solver)
     assert world.orders[0][0] - NOW < timedelta(minutes=10)
 
 
-async def test_an_undecided_solver_holds_up_only_wildcards_for_long(world, solver):
+async def test_an_undecided_solver_is_waited_for_instead_of_using_http(world, solver):
     solver.accepted = None
+    await world.client.create(INGRESSES, ingress("plain", "a.example"))
+    await world.reported("CertificateFailed", "waits: the solver test has not checked", step=20)
+    solver.accepted = {"a.example"}
+    await world.reported("CertificateIssued", step=20)
+    assert solver.calls == [("present", "a.example"), ("finish",), ("remove", "a.example")]
+
+
+async def test_a_failing_solver_holds_up_only_wildcards_for_long(world, solver):
+    solver.errors["accept"] = WindlassError("broken")
     await world.client.create(INGRESSES, ingress("wild", "*.a.example", "b.example", secret="wild"))
     await world.client.create(INGRESSES, ingress("plain", "a.example"))
-    await world.reported("CertificateFailed", "default/wild waits: the solver test has not checked", step=20)
+    await world.reported("CertificateFailed", "default/wild waits: the solver test failed: broken", step=20)
     await world.reported("CertificateIssued", step=20)
     assert [hosts for _time, hosts in world.orders] == [("a.example",)]
 

@@ -23,24 +23,25 @@ class PowerDns:
 
     def list_records(self, name: str) -> Iterator[Record]:
         """Yield the records of one name."""
-        for record_type, entries in self._read(name).items():
-            for entry in entries:
+        for record_type, rrset in self._read(name).items():
+            for entry in rrset["records"]:
                 value = entry["content"].strip('"') if record_type == "TXT" else entry["content"].rstrip(".")
                 yield Record(name, record_type, value)
 
     def change_records(self, remove: Sequence[Record], add: Sequence[Record]) -> None:
-        """Remove and add records, and keep the others."""
+        """Remove and add records, and keep the others with their TTL."""
         for record in [*remove, *add]:
             content = FORMATS[record.type].format(record.value)
-            entries = [entry for entry in self._read(record.name).get(record.type, []) if entry["content"] != content]
+            old = self._read(record.name).get(record.type, {"records": [], "ttl": self._ttl_seconds})
+            entries = [entry for entry in old["records"] if entry["content"] != content]
             if record in add:
                 entries.append({"content": content, "disabled": False})
-            rrset = {"name": f"{record.name}.", "type": record.type, "ttl": self._ttl_seconds, "records": entries}
+            rrset = {"name": f"{record.name}.", "type": record.type, "ttl": old["ttl"], "records": entries}
             self._request("PATCH", json={"rrsets": [{**rrset, "changetype": "REPLACE"}]})
 
-    def _read(self, name: str) -> dict[str, list[Any]]:
+    def _read(self, name: str) -> dict[str, Any]:
         rrsets = self._request("GET", params={"rrset_name": f"{name}."}).json()["rrsets"]
-        return {rrset["type"]: rrset["records"] for rrset in rrsets if rrset["name"] == f"{name}."}
+        return {rrset["type"]: rrset for rrset in rrsets if rrset["name"] == f"{name}."}
 
     def _request(self, method: str, **arguments: Any) -> requests.Response:
         response = requests.request(method, self._url, headers=self._headers, timeout=30, **arguments)

@@ -5,17 +5,19 @@ from functools import partial
 from typing import Any
 
 from windlass import Obj
-from windlass.apis.resources import EVENTS, INGRESSES, SERVICES
+from windlass.apis.resources import EVENTS, INGRESSES, SECRETS, SERVICES
+from windlass.objects import annotations_of
 from windlass_diagnosis import Check, Problem
 from windlass_dns.claims import Claim, annotation_errors, claims_of_ingress, claims_of_service
 from windlass_dns.events import NOTICES, REJECTED
-from windlass_dns.names import CONFLICT, FAILED, HOSTS_ANNOTATION, ZONES
+from windlass_dns.names import ACME_ANNOTATION, CONFLICT, FAILED, HOSTS_ANNOTATION, ZONES
 from windlass_dns.zones import domain_of, entries_of
 
+THIRD_PARTY_ACME_ANNOTATION = "kubernetes.io/tls-acme"
 FIXES = {
     REJECTED: "Use another host, or ask an administrator to change the DNSZone.",
     NOTICES[CONFLICT][1]: "Resolve the conflict. The host is checked again every two minutes.",
-    NOTICES[FAILED][1]: "An administrator can run `windlass get dnszones` to see the provider's error.",
+    NOTICES[FAILED][1]: "An administrator can run `windlass describe dnszones` to see the provider's error.",
 }
 
 
@@ -23,11 +25,14 @@ def examine_zone(zone: Obj, _cluster: object) -> Iterator[Problem]:
     """Yield a warning if the provider fails, or if no namespace may use the zone."""
     spec = zone["spec"]
     failed = [entry for entry in entries_of(zone, "hosts") if entry["state"] == FAILED]
-    error = zone.get("status", {}).get("error") or next((entry["message"] for entry in failed), "")
-    if error:
+    error = zone.get("status", {}).get("error")
+    if error or failed:
         fix = "Correct the DNSZone or its Secret. A change to either is tried at once."
         evidence = [f"{entry['name']}: {entry['message']}" for entry in failed[:3]]
-        cause = f"Records in {domain_of(zone)} cannot be changed: {error}."
+        if error:
+            cause = f"Records in {domain_of(zone)} cannot be changed: {error}."
+        else:
+            cause = f"The records of {failed[0]['name']} cannot be changed: {failed[0]['message']}."
         yield Problem("DNSProviderFailed", cause, fix, evidence, severity="warning")
     if not spec.get("namespaces") and not spec.get("wildcardNamespaces"):
         fix = "List them in `spec.namespaces` or `spec.wildcardNamespaces`."
@@ -68,7 +73,22 @@ def examine_annotation(service: Obj, _cluster: object) -> Iterator[Problem]:
         yield Problem("InvalidAnnotation", f"It gets no DNS record: {error}.", fix, severity="warning")
 
 
+async def examine_acme_annotation(ingress: Obj, cluster: Any) -> AsyncIterator[Problem]:
+    """Name Windlass's annotation if an Ingress has only that of cert-manager and kube-lego, and no certificate."""
+    annotations = annotations_of(ingress)
+    if annotations.get(THIRD_PARTY_ACME_ANNOTATION) != "true" or ACME_ANNOTATION in annotations:
+        return
+    for entry in ingress["spec"].get("tls") or ():
+        name = entry.get("secretName")
+        if name and await cluster.get(SECRETS, name, ingress["metadata"]["namespace"]) is None:
+            cause = f"Windlass orders no certificate for `{THIRD_PARTY_ACME_ANNOTATION}`, which is for other tools."
+            fix = f'Unless such a tool issues it, add the annotation `{ACME_ANNOTATION}: "true"`.'
+            yield Problem("ThirdPartyAcmeAnnotation", cause, fix, severity="warning")
+            return
+
+
 CHECKS = (
+    Check("certificate annotations", INGRESSES, examine_acme_annotation),
     Check("DNS zones", ZONES, examine_zone),
     Check("DNS records of ingresses", INGRESSES, partial(examine_hosts, claims_of_ingress)),
     Check("DNS records of services", SERVICES, partial(examine_hosts, claims_of_service)),

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from windlass import ObjView
 from windlass.objects import annotations_of
 from windlass_dns.addresses import is_address, is_host, wildcards_over
-from windlass_dns.names import ACME_ANNOTATION, HOSTS_ANNOTATION
+from windlass_dns.names import ACME_ANNOTATION, HOSTS_ANNOTATION, OVERRIDE_ANNOTATION
 
 INGRESS = "Ingress"
 SERVICE = "Service"
@@ -51,6 +51,11 @@ def claims_of_service(service: ObjView) -> list[Claim]:
         return []
     hosts = filter(is_host, _annotated_hosts(service)[:MAX_HOSTS])
     return [_claim(service, SERVICE, host, wants_records=True) for host in hosts]
+
+
+def overrides_wildcard(claim: Claim) -> bool:
+    """Return whether a claim's object requests its hosts even if a third-party wildcard serves them."""
+    return annotations_of(claim.obj).get(OVERRIDE_ANNOTATION) == "true"
 
 
 def annotation_errors(service: ObjView) -> list[str]:

@@ -52,6 +52,11 @@ class HostEvents:
         hint = ". To delete the zone and leave its records, set spec.keepRecords" if is_deleted(zone) else ""
         self._recorder.event(zone, "Warning", "DNSProviderFailed", error + hint)
 
+    def report_leftovers(self, zone: ObjView, name: str, reason: str) -> None:
+        """Record on the zone that a name is given up although it may still have records."""
+        message = f"records of {name} may remain in the zone, where resolvers do not see them: {reason}"
+        self._recorder.event(zone, "Warning", "DNSRecordsLeft", message)
+
 
 def _notices(zone: ObjView, allocation: Allocation) -> Iterator[tuple[Claim, Notice]]:
     for claim, reason in allocation.rejected.items():

@@ -8,8 +8,11 @@ SECRET_NAMESPACE = "kube-system"  # noqa: S105
 FINALIZER = "dns.windlass.dev/records"
 """Keeps a DNSZone until its records are removed."""
 HOSTS_ANNOTATION = "dns.windlass.dev/hosts"
+OVERRIDE_ANNOTATION = "dns.windlass.dev/override-wildcard"
 ACME_ANNOTATION = "windlass.dev/tls-acme"
 ALL_NAMESPACES = "*"
+MAX_REJECTIONS = 100
+"""In a DNSZone's status."""
 
 # The states of a host in a DNSZone's status.
 PENDING = "Pending"

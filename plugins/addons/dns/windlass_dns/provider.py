@@ -17,7 +17,7 @@ class Record(NamedTuple):
     name: str
     """The full name in lower case, without a final dot. The zone's apex is its domain."""
     type: str
-    """`A`, `AAAA`, `CNAME` or `TXT`."""
+    """`A`, `AAAA`, `CNAME` or `TXT`. `NS` is only listed, never written."""
     value: str
     """An address, a name without a final dot, or text without the quotes of a zone file.
 
@@ -61,6 +61,8 @@ class DnsProvider(Protocol):
     def list_records(self, name: str) -> Iterable[Record]:
         """Return the records of exactly this name, including the latest changes. Other types may be left out.
 
+        Include NS records: they show that a name is delegated, so that nothing is written at or below it.
+
         `*` is an ordinary label: a wildcard's records are not those of the names that it covers. If the list cannot be
         read completely, raise an exception.
         """
@@ -70,6 +72,6 @@ class DnsProvider(Protocol):
         """Remove records, then add others. Leave every other record as it is, also those of the same name and type.
 
         All have the same name. `list_records` has just returned those in `remove`, and none of those in `add`. The
-        change need not be atomic.
+        change need not be atomic. If the service has one TTL for a name and type, and other values stay, keep it.
         """
         ...

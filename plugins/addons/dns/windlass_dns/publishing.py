@@ -1,17 +1,21 @@
 """Give one host its records, or remove them, in steps that can be interrupted anywhere."""
 
-from collections.abc import Collection
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from windlass import ObjView
 from windlass_dns.addresses import is_within, records_for
-from windlass_dns.claims import INGRESS, Claim
-from windlass_dns.names import CONFLICT, NO_ADDRESS, PUBLISHED, RESERVED, UNMANAGED
+from windlass_dns.claims import INGRESS, Claim, overrides_wildcard
+from windlass_dns.names import CONFLICT, NO_ADDRESS, OVERRIDE_ANNOTATION, PUBLISHED, RESERVED, UNMANAGED
 from windlass_dns.ownership import MAX_TEXT_LENGTH, Survey, describe, marker_for, marker_name, survey
-from windlass_dns.provider import Record
+from windlass_dns.provider import ProviderError, Record
 from windlass_dns.session import Session
+from windlass_dns.surroundings import Delegation, Wildcard, find_delegation, find_foreign_wildcard, hidden_by
 from windlass_dns.zones import domain_of, is_delegated, is_trusted, owner_of
+
+NO_ADDRESS_YET = "its status.loadBalancer has no address yet"
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,6 +26,7 @@ class Desired:
     records: frozenset[Record]
     wants_records: bool
     is_ingress: bool
+    overrides_wildcard: bool = False
 
 
 class Outcome(NamedTuple):
@@ -40,14 +45,20 @@ def desired_for(host: str, claims: Collection[Claim], zone: ObjView) -> Desired:
     for claim in publishing:
         targets.update(override if override and claim.kind == INGRESS else claim.targets)
     is_ingress = any(claim.kind == INGRESS for claim in claims)
-    return Desired(next(iter(claims)).namespace, records_for(host, targets), bool(publishing), is_ingress)
+    namespace = next(iter(claims)).namespace
+    overrides = any(map(overrides_wildcard, claims))
+    return Desired(namespace, records_for(host, targets), bool(publishing), is_ingress, overrides)
 
 
 class Publisher:
-    """Changes the hosts of one zone. Its methods raise ProviderError."""
+    """Changes the hosts of one zone. Its methods raise ProviderError.
 
-    def __init__(self, session: Session, zone: ObjView) -> None:
+    `touch` is called with a host that has a marker of this cluster, and before it gets one.
+    """
+
+    def __init__(self, session: Session, zone: ObjView, touch: Callable[[str], Awaitable[None]]) -> None:
         self._session = session
+        self._touch = touch
         self._zone = zone
         self._owner = owner_of(zone)
         self._owners = {self._owner, *zone["spec"].get("takeOverFrom", ())}
@@ -57,13 +68,23 @@ class Publisher:
         if is_delegated(host, self._zone):
             await self.remove(host)
             return Outcome(RESERVED, "only its challenges are delegated to this zone", desired.is_ingress)
+        delegation = await find_delegation(self._session, host, domain_of(self._zone))
+        if delegation:
+            message = (
+                f"{delegation}, so a record in {domain_of(self._zone)} would have no effect. "
+                f"Create a DNSZone for {delegation.name}, or use another host"
+            )
+            return Outcome(CONFLICT, message, certifiable=False)
         found = await self._survey(host)
         if found.other_owners:
             return await self._yield(found)
+        wildcard = await self._find_protected_wildcard(host, desired, found)
+        if wildcard:
+            return self._covered(host, desired, wildcard)
         if desired.wants_records and not desired.records:
             # The records stay: an ingress that restarts has no address for a moment, and resolvers cache an absence.
             certifiable = self._may_certify(desired, found)
-            return Outcome(NO_ADDRESS, "its status.loadBalancer has no address yet", certifiable)
+            return Outcome(NO_ADDRESS, NO_ADDRESS_YET, certifiable)
         if not desired.wants_records:
             await self._clear(found)
             return self._reserved(desired, found)
@@ -75,16 +96,51 @@ class Publisher:
             return Outcome(CONFLICT, obstacle, self._may_certify(desired, found))
         return await self._write(host, desired, found)
 
-    async def remove(self, host: str) -> None:
-        """Remove the cluster's records of a host, and then their markers."""
-        if is_within(host, domain_of(self._zone)):
+    async def remove(self, host: str) -> Delegation | None:
+        """Remove the cluster's records of a host, and then their markers. Return a delegation that may hide some."""
+        if not is_within(host, domain_of(self._zone)):
+            return None
+        delegation = await find_delegation(self._session, host, domain_of(self._zone))
+        if delegation is None:
             await self._clear(await self._survey(host))
+            return None
+        with suppress(ProviderError):  # a vendor's API lists what is below a delegation, but a name server never will
+            await self._clear(await self._survey(host))
+        return delegation
+
+    async def _find_protected_wildcard(self, host: str, desired: Desired, found: Survey) -> Wildcard | None:
+        if found.everything or found.markers:
+            return None  # the name exists, so no wildcard serves it
+        if desired.overrides_wildcard and is_trusted(desired.namespace, self._zone):
+            return None
+        return await find_foreign_wildcard(self._session, host, domain_of(self._zone), self._owners)
+
+    def _covered(self, host: str, desired: Desired, wildcard: Wildcard) -> Outcome:
+        """Such a host is never certifiable, because a challenge below it would hide the wildcard too."""
+        if desired.wants_records and not desired.records:
+            return Outcome(NO_ADDRESS, NO_ADDRESS_YET, certifiable=False)
+        served = f"the wildcard {wildcard.name} serves it with {describe(wildcard.records)}"
+        way = (
+            f"a namespace in spec.wildcardNamespaces of DNSZone {domain_of(self._zone)} can set the annotation "
+            f'{OVERRIDE_ANNOTATION}: "true"'
+        )
+        if {record._replace(name=host) for record in wildcard.records} <= desired.records:
+            message = f"{served}, which Windlass leaves as it is. For records of its own and DNS-01, {way}"
+            return Outcome(UNMANAGED, message, certifiable=False)
+        message = (
+            f"{served}, which this cluster did not create. A record or a challenge would hide that wildcard from "
+            f"{hidden_by(host, wildcard)} and all names below it. Use another host. To go ahead, {way}"
+        )
+        return Outcome(CONFLICT, message, certifiable=False)
 
     async def _survey(self, host: str) -> Survey:
         records = await self._session.read(host)
         # In this order, a record that another cluster is adding is never seen without its marker.
         texts = await self._session.read(marker_name(host))
-        return survey(host, records, texts, self._owners)
+        found = survey(host, records, texts, self._owners)
+        if found.markers:
+            await self._touch(host)
+        return found
 
     async def _clear(self, found: Survey) -> None:
         await self._session.change(remove=found.own)
@@ -94,6 +150,7 @@ class Publisher:
         wanted = desired.records - found.foreign
         missing_markers = {marker_for(record, self._owner) for record in wanted} - set(found.markers)
         if missing_markers:
+            await self._touch(host)
             await self._session.change(add=missing_markers)
             # Of two clusters that do this at once, at least one sees the other's marker, and yields.
             found = await self._survey(host)

@@ -12,7 +12,7 @@ from windlass import Clock
 FIRST_RETRY_SECONDS = 5.0
 MAX_RETRY_SECONDS = 900.0
 MAX_PAUSE_SECONDS = 60.0
-"""After a failure the whole zone pauses, but briefly, because the failure may concern only one name."""
+"""After a failure of the zone, all tasks pause. After that of one name, only the retries do."""
 JITTER = 0.2
 """Also separates two clusters that have yielded a host to each other."""
 
@@ -32,6 +32,7 @@ class Schedule:
         self._settings: Hashable = None
         self._failures = 0
         self._paused_until = 0.0
+        self._retries_paused_until = 0.0
         self._limited_until = 0.0
 
     def note_settings(self, settings: Hashable) -> None:
@@ -41,6 +42,7 @@ class Schedule:
             self._slots.clear()
             self._failures = 0
             self._paused_until = 0.0
+            self._retries_paused_until = 0.0
 
     def due(self, goals: Mapping[str, Hashable]) -> list[str]:
         """Return the keys to work on now: new goals in their order, then checks, then what has failed most often."""
@@ -57,16 +59,28 @@ class Schedule:
         self._failures = 0
         self._slots[key] = _Slot(goal, self._after(again_seconds), 0)
 
-    def failed(self, key: str, goal: Hashable, retry_after_seconds: float) -> None:
-        """Back off from a task, and pause the zone."""
+    def failed(self, key: str, goal: Hashable) -> None:
+        """Back off from a task. Other retries wait too, because a key that may only read fails for every name."""
         failures = self._slots[key].failures if key in self._slots else 0
         self._slots[key] = _Slot(goal, self._after(_back_off(failures, MAX_RETRY_SECONDS)), failures + 1)
-        self._paused_until = self._after(_back_off(self._failures, MAX_PAUSE_SECONDS))
-        self._limited_until = self._clock.monotonic() + retry_after_seconds
+        self._retries_paused_until = self._after(_back_off(self._failures, MAX_PAUSE_SECONDS))
         self._failures += 1
 
+    def pause(self, retry_after_seconds: float) -> None:
+        """Pause all tasks, because the last failure was that of the whole zone."""
+        self._paused_until = self._retries_paused_until
+        self._limited_until = self._clock.monotonic() + retry_after_seconds
+
+    def make_due(self, key: str) -> None:
+        """Make a task due as soon as the zone's pause ends, unless it is backing off."""
+        if key in self._slots and not self._slots[key].failures:
+            del self._slots[key]
+
     def _due_time(self, key: str) -> float:
-        own = self._slots[key].due if key in self._slots else 0.0
+        slot = self._slots.get(key)
+        own = slot.due if slot else 0.0
+        if slot and slot.failures:
+            own = max(own, self._retries_paused_until)
         return max(own, self._paused_until, self._limited_until)
 
     def _after(self, seconds: float) -> float:

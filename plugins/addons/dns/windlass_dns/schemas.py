@@ -8,6 +8,7 @@ from windlass.kinds import (
     ApiObject,
     Bool,
     Column,
+    Condition,
     FieldError,
     Int,
     KindDefinition,
@@ -65,6 +66,7 @@ class HostStatus(ObjectSchema):
     state = Str("The result of the last sync.", enum=STATES, required=True)
     message = Str("Its records, or why it has none.")
     certifiable = Bool("Whether the namespace may get a certificate for it with DNS-01.")
+    untouched = Bool("Whether the cluster has never written a record for it.")
 
 
 class Rejection(ObjectSchema):
@@ -95,6 +97,7 @@ class ZoneStatus(ObjectSchema):
     hosts = ListOf("The hosts that namespaces hold.", HostStatus)
     rejected = ListOf("The first of the hosts that were rejected.", Rejection)
     challenges = ListOf("The challenges of current orders.", ChallengeStatus)
+    conditions = ListOf("`DeletionBlocked` has what a deleted zone waits for.", Condition)
 
 
 class DNSZone(ApiObject):

@@ -9,9 +9,10 @@ from windlass import NotFoundError, Obj, ObjView, WindlassError
 from windlass.plugin.contexts import SolverContext
 from windlass_dns import lookups
 from windlass_dns.addresses import is_host, is_wildcard
-from windlass_dns.names import FINISHED, PENDING, PUBLISHED, ZONES
+from windlass_dns.names import FAILED, FINISHED, MAX_REJECTIONS, PENDING, PUBLISHED, ZONES
 from windlass_dns.provider import Record
 from windlass_dns.session import Registrations, Sessions
+from windlass_dns.surroundings import find_delegation
 from windlass_dns.zones import (
     change_status,
     domain_of,
@@ -82,6 +83,9 @@ class DnsSolver:
                 raise WindlassError(f"{first} is a CNAME for {name}, which is in no DNSZone: add one, or remove it")
             # From the provider: a query would also return the CNAME of a wildcard, which a record of its own hides.
             async with self._sessions.open(zone) as session:
+                delegation = await find_delegation(session, name, domain_of(zone))
+                if delegation:
+                    raise WindlassError(f"{name} cannot be written: {delegation}. Create a DNSZone for that name")
                 aliases = [record.value for record in await session.read(name) if record.type == "CNAME"]
             if not aliases:
                 return domain_of(zone), name
@@ -119,13 +123,17 @@ def _is_accepted(namespace: str, host: str, zones: Sequence[ObjView]) -> bool | 
     zone = zone_for_host(host, zones) if is_host(host) else None
     if zone is None or why_denied(namespace, host, zone):
         return False
-    for entry in entries_of(zone, "hosts"):
-        if (entry["name"], entry["namespace"]) == (host, namespace) and entry["state"] != PENDING:
-            return bool(entry.get("certifiable")) and not _is_rejected(namespace, host, zone)
     if _is_rejected(namespace, host, zone):
         return False
-    # A zone that fails must not hold up a host that HTTP-01 can validate.
-    return False if zone.get("status", {}).get("error") and not is_wildcard(host) else None
+    for entry in entries_of(zone, "hosts"):
+        if (entry["name"], entry["namespace"]) != (host, namespace):
+            continue
+        if entry.get("certifiable"):
+            return True
+        # While the provider fails, the host may have no record, and HTTP-01 would only spend a failed validation.
+        return None if entry["state"] in (PENDING, FAILED) else False
+    # The status lists only the first rejections, so a host that it lacks may never be entered.
+    return False if len(entries_of(zone, "rejected")) >= MAX_REJECTIONS and not is_wildcard(host) else None
 
 
 def _is_rejected(namespace: str, host: str, zone: ObjView) -> bool:

@@ -5,12 +5,16 @@ from functools import partial
 from typing import NamedTuple
 
 from windlass import ControllerContext, Obj, ObjView
+from windlass.clock import rfc3339
+from windlass.objects import set_condition
 from windlass_dns.events import HostEvents
-from windlass_dns.names import CONFLICT, FAILED, FINISHED, PENDING, PUBLISHED
+from windlass_dns.journal import Journal
+from windlass_dns.names import CONFLICT, FAILED, FINISHED, MAX_REJECTIONS, PENDING, PUBLISHED
 from windlass_dns.provider import ProviderError, Record
 from windlass_dns.publishing import Desired, Outcome, Publisher, desired_for
 from windlass_dns.schedule import Schedule
 from windlass_dns.session import Session, Sessions
+from windlass_dns.surroundings import find_delegation
 from windlass_dns.tenancy import Allocation
 from windlass_dns.zones import change_status, domain_of, entries_of, is_deleted, owner_of
 
@@ -19,7 +23,6 @@ CHECK_SECONDS = 3600.0
 CONFLICT_CHECK_SECONDS = 120.0
 BATCH = 20
 """After this many tasks the worker reads the status again, so that a challenge does not wait for a large zone."""
-MAX_REJECTIONS = 100
 VALIDATION_SECONDS = 600.0
 """A challenge that outlasts its propagation by this much was left by a manager that stopped."""
 ACCESS = "/access"
@@ -27,11 +30,20 @@ ACCESS = "/access"
 Edit = Callable[[Obj], None]
 
 
+class _Batch(NamedTuple):
+    """What the tasks of one batch share."""
+
+    zone: ObjView
+    session: Session
+    journal: Journal
+    events: HostEvents
+
+
 class _Task(NamedTuple):
     """`run` returns its edit of the status and when it is due again. `on_error` edits the status instead."""
 
     goal: Hashable
-    run: Callable[[Session], Awaitable[tuple[Edit, float]]]
+    run: Callable[[_Batch], Awaitable[tuple[Edit, float]]]
     on_error: Callable[[str, Obj], None]
 
 
@@ -60,7 +72,7 @@ class ZoneSync:
         tasks = {
             **self._challenge_tasks(zone, longest_seconds + VALIDATION_SECONDS),
             **({} if allocation is None else _host_tasks(zone, allocation)),
-            ACCESS: _Task(None, partial(_check_access, zone), lambda _error, _status: None),
+            ACCESS: _Task(None, _check_access, lambda _error, _status: None),
         }
         due = self._schedule.due({key: task.goal for key, task in tasks.items()})
         if due:
@@ -72,33 +84,51 @@ class ZoneSync:
         return min([self._schedule.seconds_until_next(tasks), *expiries, HostEvents.REPEAT_SECONDS])
 
     async def _run(self, zone: Obj, tasks: Mapping[str, _Task]) -> Obj:
-        """Run tasks until one fails, and store their results."""
+        """Run tasks until the whole zone fails, and store their results."""
         edits: list[Edit] = []
         successes: list[tuple[str, Hashable, float]] = []
-        failure = ""
+        journal = Journal(self._client, zone, tasks)
+        is_failing = bool(zone["status"].get("error"))
+        zone_error = ""
+        last_error = ""
         async with self._sessions.open(zone) as session:
+            batch = _Batch(zone, session, journal, self._events)
             for key, task in tasks.items():
                 try:
-                    edit, again_seconds = await task.run(session)
+                    if is_failing and key != ACCESS:
+                        await _check_access(batch)
+                        is_failing = False
+                    edit, again_seconds = await task.run(batch)
                 except ProviderError as error:
-                    failure = str(error) or "the provider failed without a message"
-                    edits.append(partial(task.on_error, failure))
-                    self._schedule.failed(key, task.goal, error.retry_after_seconds)
+                    last_error = str(error) or "the provider failed without a message"
+                    edits.append(partial(task.on_error, last_error))
+                    self._schedule.failed(key, task.goal)
+                    outage = error if is_failing or key == ACCESS else await _find_outage(batch, error)
+                    if outage is None:
+                        continue
+                    zone_error = str(outage) or last_error
+                    self._schedule.pause(outage.retry_after_seconds)
                     break
                 edits.append(edit)
                 successes.append((key, task.goal, again_seconds))
-
-        def apply(status: Obj) -> None:
-            status["error"] = failure
-            for edit in edits:
-                edit(status)
-
-        zone = await change_status(self._client, domain_of(zone), apply)
-        if failure:
-            self._events.report_failure(zone, failure)
+        zone = await self._store(zone, zone_error, [journal.settle, *edits])
+        if last_error:
+            self._events.report_failure(zone, zone_error or last_error)
         for success in successes:  # only now, so that a result that was not stored is found again
             self._schedule.succeeded(*success)
+        if zone_error:  # the host that failed may be deleted, and then only this task can clear the error
+            self._schedule.make_due(ACCESS)
         return zone
+
+    async def _store(self, zone: ObjView, error: str, edits: list[Edit]) -> Obj:
+        def apply(status: Obj) -> None:
+            status["error"] = error
+            for edit in edits:
+                edit(status)
+            if is_deleted(zone):
+                _explain_deletion(rfc3339(self._clock.now()), status)
+
+        return await change_status(self._client, domain_of(zone), apply)
 
     def _challenge_tasks(self, zone: ObjView, lifetime_seconds: float) -> dict[str, _Task]:
         now = self._clock.monotonic()
@@ -128,9 +158,10 @@ def _record(zone: ObjView, allocation: Allocation | None, status: Obj) -> None:
     if allocation is None:
         return
     status["observedGeneration"] = zone["metadata"]["generation"]
-    entries = {entry["name"]: entry for entry in status.get("hosts", ())}
+    kept = [entry for entry in status.get("hosts", ()) if _is_claimed(entry, allocation) or not entry.get("untouched")]
+    entries = {entry["name"]: entry for entry in kept}
     for host, claims in allocation.granted.items():
-        entries.setdefault(host, {"name": host, "namespace": claims[0].namespace, "state": PENDING})
+        entries.setdefault(host, {"name": host, "namespace": claims[0].namespace, "state": PENDING, "untouched": True})
     status["hosts"] = [entries[host] for host in sorted(entries)]
     rejected = sorted({(claim.host, claim.namespace, reason) for claim, reason in allocation.rejected.items()})
     status["rejected"] = [
@@ -139,38 +170,67 @@ def _record(zone: ObjView, allocation: Allocation | None, status: Obj) -> None:
     ]
 
 
+def _explain_deletion(now: str, status: Obj) -> None:
+    """Set the condition that `windlass why` shows for a deleted zone."""
+    failed = [entry for entry in status.get("hosts", ()) if entry["state"] == FAILED]
+    errors = [f"{entry['name']}: {entry['message']}" for entry in failed]
+    errors += [f"{entry['name']}: {entry['error']}" for entry in status.get("challenges", ()) if entry.get("error")]
+    error = status["error"] or next(iter(errors), "")
+    reason = f"its records cannot be removed ({error})" if error else "its records are being removed"
+    message = f"{reason}. To leave them, set spec.keepRecords"
+    condition = {"type": "DeletionBlocked", "status": "True", "reason": "RecordsRemain", "message": message}
+    status["conditions"] = set_condition(status.get("conditions"), condition, now)
+
+
+def _is_claimed(entry: ObjView, allocation: Allocation) -> bool:
+    """Return whether the holder still has a claim. A host that changes hands loses the old one's address first."""
+    claims = allocation.granted.get(entry["name"], [])
+    return any(claim.namespace == entry["namespace"] for claim in claims)
+
+
 def _host_tasks(zone: ObjView, allocation: Allocation) -> dict[str, _Task]:
     tasks = {}
     for entry in entries_of(zone, "hosts"):
         host = entry["name"]
-        claims = allocation.granted.get(host)
-        # A host that passes to another namespace is removed first, so that it does not keep the old one's address.
-        if claims and claims[0].namespace == entry["namespace"]:
-            desired = desired_for(host, claims, zone)
-            tasks[host] = _Task(desired, partial(_publish, zone, host, desired), partial(_fail_host, host))
+        if _is_claimed(entry, allocation):
+            desired = desired_for(host, allocation.granted[host], zone)
+            tasks[host] = _Task(desired, partial(_publish, host, desired), partial(_fail_host, host))
         else:
-            tasks[host] = _Task(None, partial(_remove_host, zone, host), partial(_fail_host, host))
+            tasks[host] = _Task(None, partial(_remove_host, host), partial(_fail_host, host))
     return tasks
 
 
-async def _check_access(zone: ObjView, session: Session) -> tuple[Edit, float]:
-    await session.read(domain_of(zone))
+async def _check_access(batch: _Batch) -> tuple[Edit, float]:
+    await batch.session.read(domain_of(batch.zone))
     return lambda _status: None, CHECK_SECONDS
 
 
-async def _publish(zone: ObjView, host: str, desired: Desired, session: Session) -> tuple[Edit, float]:
-    outcome = await Publisher(session, zone).publish(host, desired)
+async def _find_outage(batch: _Batch, error: ProviderError) -> ProviderError | None:
+    """Return the error of the whole zone after a task has failed, or None if the failure concerns only its name."""
+    if error.retry_after_seconds:
+        return error
+    try:
+        await _check_access(batch)
+    except ProviderError as outage:
+        return outage
+    return None
+
+
+async def _publish(host: str, desired: Desired, batch: _Batch) -> tuple[Edit, float]:
+    outcome = await Publisher(batch.session, batch.zone, batch.journal.touch).publish(host, desired)
     return partial(_set_outcome, host, outcome), CONFLICT_CHECK_SECONDS if outcome.state == CONFLICT else CHECK_SECONDS
 
 
-async def _remove_host(zone: ObjView, host: str, session: Session) -> tuple[Edit, float]:
-    await Publisher(session, zone).remove(host)
+async def _remove_host(host: str, batch: _Batch) -> tuple[Edit, float]:
+    delegation = await Publisher(batch.session, batch.zone, batch.journal.touch).remove(host)
+    if delegation:
+        batch.events.report_leftovers(batch.zone, host, str(delegation))
     return partial(_drop, "hosts", "name", host), 0.0
 
 
-async def _add_challenge(challenge: Obj, session: Session) -> tuple[Edit, float]:
+async def _add_challenge(challenge: Obj, batch: _Batch) -> tuple[Edit, float]:
     record = _record_of(challenge)
-    await session.change(add={record} - await session.read(record.name))
+    await batch.session.change(add={record} - await batch.session.read(record.name))
 
     def edit(status: Obj) -> None:
         for entry in _matching(status, "challenges", "id", challenge["id"]):
@@ -181,10 +241,18 @@ async def _add_challenge(challenge: Obj, session: Session) -> tuple[Edit, float]
     return edit, CHECK_SECONDS
 
 
-async def _remove_challenge(challenge: Obj, session: Session, *, is_shared: bool) -> tuple[Edit, float]:
+async def _remove_challenge(challenge: Obj, batch: _Batch, *, is_shared: bool) -> tuple[Edit, float]:
     record = _record_of(challenge)
-    if not is_shared:
-        await session.change(remove={record} & await session.read(record.name))
+    try:
+        if not is_shared:
+            await batch.session.change(remove={record} & await batch.session.read(record.name))
+    except ProviderError as error:
+        if error.retry_after_seconds:
+            raise
+        delegation = await find_delegation(batch.session, record.name, domain_of(batch.zone))
+        if delegation is None:
+            raise
+        batch.events.report_leftovers(batch.zone, record.name, str(delegation))
     return partial(_drop, "challenges", "id", challenge["id"]), 0.0
 
 

@@ -7,11 +7,11 @@ import json
 import signal
 import sys
 from argparse import ArgumentParser
-from typing import Any
+from typing import Any, NamedTuple
 
 import tldextract
 from lexicon._private.discovery import find_providers, load_provider_module
-from lexicon.config import ConfigResolver
+from lexicon.config import ConfigResolver, DictConfigSource
 
 TOO_MANY_REQUESTS = 429
 RATE_LIMIT_SECONDS = 60.0
@@ -20,6 +20,13 @@ RATE_LIMIT_SECONDS = 60.0
 
 class RequestError(Exception):
     """A failure whose message is complete."""
+
+
+class _Listed(NamedTuple):
+    """A record as the vendor spells it."""
+
+    content: str
+    ttl: int | None
 
 
 def _build(request: dict[str, Any]) -> Any:
@@ -60,15 +67,15 @@ def _keep_absolute(provider: Any, targets: set[str]) -> None:
     provider._fqdn_name = lambda name: f"{absolute_name(name)}."  # noqa: SLF001
 
 
-def _read(provider: Any, name: str) -> dict[tuple[str, str, str], str]:
-    """Return the records of a name, each with its content as the vendor spells it."""
+def _read(provider: Any, name: str) -> dict[tuple[str, str, str], _Listed]:
+    """Return the records of a name."""
     found = {}
     for listed in provider.list_records(None, name):
         if _full_name(listed["name"], provider.domain) != name:
             continue
         contents = listed.get("content") or ""  # Route 53's aliases have none
         for content in contents if isinstance(contents, list) else [contents]:
-            found[name, listed["type"], _value_of(listed["type"], str(content))] = content
+            found[name, listed["type"], _value_of(listed["type"], str(content))] = _Listed(content, listed.get("ttl"))
     return found
 
 
@@ -86,16 +93,25 @@ def _value_of(record_type: str, content: str) -> str:
     return content[1:-1].replace('" "', "") if is_quoted else content
 
 
-def _change(provider: Any, remove: list[list[str]], add: list[list[str]]) -> None:
-    contents = _read(provider, remove[0][0]) if remove else {}
+def _change(provider: Any, remove: list[list[str]], add: list[list[str]], ttl_seconds: int) -> None:
+    existing = _read(provider, [*remove, *add][0][0])
+    # Many vendors have one TTL for a name and type, and write lexicon's option with each change.
+    kept_ttls = {key[1]: listed.ttl for key, listed in existing.items() if list(key) not in remove}
     for name, record_type, value in remove:
-        content = contents.get((name, record_type, value))
+        listed = existing.get((name, record_type, value))
+        content = listed.content if listed else ""
+        _set_ttl(provider, kept_ttls.get(record_type) or ttl_seconds)
         # Without a content, lexicon would delete every value.
         if content and provider.delete_record(None, record_type, name, content) is False:
             raise RequestError(f"{provider.provider_name} did not delete the {record_type} record of {name}")
     for name, record_type, value in add:
+        _set_ttl(provider, kept_ttls.get(record_type) or ttl_seconds)
         if provider.create_record(record_type, name, value) is False:
             raise RequestError(f"{provider.provider_name} did not create the {record_type} record of {name}")
+
+
+def _set_ttl(provider: Any, seconds: int) -> None:
+    provider.config.add_config_source(DictConfigSource({"ttl": seconds}), 0)
 
 
 def _handle(request: dict[str, Any]) -> list[tuple[str, str, str]]:
@@ -104,7 +120,7 @@ def _handle(request: dict[str, Any]) -> list[tuple[str, str, str]]:
     try:
         if "name" in request:
             return list(_read(provider, request["name"]))
-        _change(provider, request["remove"], request["add"])
+        _change(provider, request["remove"], request["add"], request["ttl"])
         return []
     finally:
         provider.cleanup()

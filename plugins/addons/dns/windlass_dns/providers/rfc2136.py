@@ -12,6 +12,7 @@ import dns.query
 import dns.rcode
 import dns.rdata
 import dns.rdatatype
+import dns.rrset
 import dns.tsig
 import dns.update
 from dns.rdataclass import IN
@@ -39,10 +40,12 @@ class Rfc2136:
         self._key = _key_of(zone)
 
     def list_records(self, name: str) -> list[Record]:
-        """Return the records of one name."""
-        records: list[Record] = []
+        """Return the records of one name. Of a name that is delegated, only the NS records count."""
+        records = self._find_delegation(name)
+        if records:
+            return records
         for record_type in TYPES:
-            records += self._query(name, record_type)
+            records += [Record(name, record_type, _value_of(rdata)) for rdata in self._query(name, record_type) or ()]
             if records and record_type == "CNAME":
                 break
         return records if records and self._exists(name) else []
@@ -53,16 +56,38 @@ class Rfc2136:
         for record in remove:
             update.delete(dns.name.from_text(record.name), _rdata_of(record))
         for record in add:
-            update.add(dns.name.from_text(record.name), self._zone.ttl_seconds, _rdata_of(record))
+            update.add(dns.name.from_text(record.name), self._ttl_for(record, remove), _rdata_of(record))
         self._send(update, "an update")
 
-    def _query(self, name: str, record_type: str) -> list[Record]:
+    def _ttl_for(self, record: Record, remove: Sequence[Record]) -> int:
+        """Return the TTL of the values that stay, if any. Those of a name and type share one, which an update sets."""
+        found = self._query(record.name, record.type)
+        if found is None:
+            return self._zone.ttl_seconds
+        kept = {record._replace(value=_value_of(rdata)) for rdata in found}.difference(remove)
+        return found.ttl if kept and self._exists(record.name) else self._zone.ttl_seconds
+
+    def _find_delegation(self, name: str) -> list[Record]:
+        """Return a name's NS records. They come as a referral, or as an answer if the server has the inner zone too."""
+        if name == self._zone.domain:
+            return []
+        response = self._send_query(name, "CNAME")  # any other query would follow an alias, and fail in a loop
+        section = response.authority
+        if response.flags & dns.flags.AA and not response.answer:
+            response = self._send_query(name, "NS")
+            section = response.answer
+        found = response.get_rrset(section, dns.name.from_text(name), IN, dns.rdatatype.NS)
+        return [Record(name, "NS", _value_of(rdata)) for rdata in found or ()]
+
+    def _send_query(self, name: str, record_type: str) -> dns.message.Message:
         query = dns.message.make_query(name, record_type, flags=0)
-        response = self._send(query, f"a query for {name}", dns.rcode.NXDOMAIN)
+        return self._send(query, f"a query for {name}", dns.rcode.NXDOMAIN)
+
+    def _query(self, name: str, record_type: str) -> dns.rrset.RRset | None:
+        response = self._send_query(name, record_type)
         if not response.flags & dns.flags.AA:
             raise ProviderError(f"{self._server} is not authoritative for {name}, which may be in a delegated zone")
-        found = response.get_rrset(response.answer, dns.name.from_text(name), IN, dns.rdatatype.from_text(record_type))
-        return [Record(name, record_type, _value_of(rdata)) for rdata in found or ()]
+        return response.get_rrset(response.answer, dns.name.from_text(name), IN, dns.rdatatype.from_text(record_type))
 
     def _exists(self, name: str) -> bool:
         """Return whether a name has records of its own. Unlike a query, a prerequisite matches no wildcard."""

@@ -27,12 +27,16 @@ ZONE_FILES = {
 @ TXT "v=spf1 -all"
 mail A 198.51.100.25
 _acme-challenge.aliased CNAME challenges
+_acme-challenge.cut NS ns.elsewhere.test.
+sub NS ns.elsewhere.test.
+child NS ns
 *.wild CNAME lb.example.net.
 _acme-challenge.inner CNAME inner.challenges.test.
 _acme-challenge.outside CNAME outside.example.net.
 _acme-challenge.loop CNAME _acme-challenge.loop
 """,
     "challenges.test": "",
+    f"child.{DOMAIN}": "",
     "customer.test": f"_acme-challenge.shop CNAME customer.{DOMAIN}.\n_acme-challenge.astray CNAME x.challenges.test.",
 }
 
@@ -130,10 +134,24 @@ def test_challenges_go_where_the_ca_will_look(cluster, bind):
     wait_until(lambda: records() == before, interval=0.2, details=records)
 
 
+def test_hosts_below_a_delegation_or_a_wildcard_change_nothing_and_leave(cluster, bind):
+    def states(found):
+        return [entry["state"] for entry in found.get("status", {}).get("hosts", ())]
+
+    before = bind.records(DOMAIN)
+    add_zone(cluster, bind, ingressAddresses=[ADDRESS])
+    cluster.apply(ingress("web", f"x.sub.{DOMAIN}", f"x.child.{DOMAIN}", f"a.b.wild.{DOMAIN}"))
+    cluster.wait_for(ZONES, DOMAIN, lambda found: states(found) == ["Conflict"] * 3)
+    assert bind.records(DOMAIN) == before
+    cluster.delete("ingresses", "web")
+    cluster.wait_for(ZONES, DOMAIN, lambda found: states(found) == [])
+
+
 def test_a_cname_that_leads_nowhere_is_named(cluster):
     mistakes = {
         f"outside.{DOMAIN}": "outside.example.net, which is in no DNSZone",
         f"loop.{DOMAIN}": "form a loop",
+        f"cut.{DOMAIN}": "is delegated to ns.elsewhere.test",
         "missing.customer.test": f"must be a CNAME for a name in {DOMAIN}",
         "astray.customer.test": f"must be a CNAME for a name in {DOMAIN}",
     }

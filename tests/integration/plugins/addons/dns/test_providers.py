@@ -4,6 +4,8 @@ import base64
 import runpy
 from contextlib import closing
 
+import dns.message
+import dns.query
 import pytest
 
 from tests.support.bind import run_bind
@@ -21,8 +23,10 @@ DOMAIN = ProviderConformance.domain
 
 @pytest.fixture(scope="module")
 def bind(tmp_path_factory):
-    records = 'sub NS ns.elsewhere.test.\nsplit TXT "one" "two"'
-    with run_bind(tmp_path_factory.mktemp("bind"), {DOMAIN: records}) as running:
+    records = (
+        'sub NS ns.elsewhere.test.\nsplit TXT "one" "two"\ninner NS ns\nshared 77 TXT "theirs"\n*.wild 77 TXT "any"'
+    )
+    with run_bind(tmp_path_factory.mktemp("bind"), {DOMAIN: records, f"inner.{DOMAIN}": ""}) as running:
         yield running
 
 
@@ -48,6 +52,16 @@ class TestRfc2136(ProviderConformance):
 
     def test_the_server_may_have_a_name(self, bind):
         assert Rfc2136(Zone(DOMAIN, bind.options | {"server": f"localhost:{bind.port}"})).list_records(f"ns.{DOMAIN}")
+
+    @pytest.mark.parametrize(("label", "server"), [("sub", "ns.elsewhere.test"), ("inner", f"ns.inner.{DOMAIN}")])
+    def test_a_delegation_is_listed_also_if_the_server_has_the_inner_zone(self, provider, label, server):
+        assert provider.list_records(f"{label}.{DOMAIN}") == [Record(f"{label}.{DOMAIN}", "NS", server)]
+
+    @pytest.mark.parametrize(("label", "expected"), [("shared", 77), ("new", 300), ("new.wild", 300)])
+    def test_a_value_gets_the_ttl_of_those_beside_it(self, provider, bind, label, expected):
+        provider.change_records([], [Record(f"{label}.{DOMAIN}", "TXT", "ours")])
+        response = dns.query.tcp(dns.message.make_query(f"{label}.{DOMAIN}", "TXT"), "127.0.0.1", 60, bind.port)
+        assert response.answer[0].ttl == expected
 
     def test_a_name_in_a_delegated_zone_is_an_error(self, provider):
         with pytest.raises(ProviderError, match="not authoritative"):
@@ -79,7 +93,22 @@ class TestRfc2136(ProviderConformance):
             Rfc2136(Zone(DOMAIN, options)).list_records(DOMAIN)
 
 
-class TestExample(ProviderConformance):
+class PowerDnsConformance(ProviderConformance):
+    def test_other_values_keep_their_ttl(self, provider, powerdns, name):
+        key = f"{name}.", "TXT"
+        theirs = [{"content": '"theirs"', "disabled": False}]
+        powerdns.rrsets[key] = {"name": key[0], "type": "TXT", "ttl": 77, "records": theirs}
+        provider.change_records([], [Record(name, "TXT", "ours")])
+        provider.change_records([Record(name, "TXT", "ours")], [])
+        assert powerdns.rrsets[key]["ttl"] == 77
+
+    def test_a_delegation_is_listed(self, provider, powerdns, name):
+        servers = [{"content": "ns.other.test.", "disabled": False}]
+        powerdns.rrsets[f"{name}.", "NS"] = {"name": f"{name}.", "type": "NS", "ttl": 77, "records": servers}
+        assert list(provider.list_records(name)) == [Record(name, "NS", "ns.other.test")]
+
+
+class TestExample(PowerDnsConformance):
     @pytest.fixture
     def provider(self, powerdns):
         example = runpy.run_path(str(ROOT / "examples/plugins/powerdns.py"))
@@ -93,7 +122,7 @@ def shared_lexicon(powerdns):
         yield provider
 
 
-class TestLexicon(ProviderConformance):
+class TestLexicon(PowerDnsConformance):
     @pytest.fixture
     def provider(self, shared_lexicon):
         return shared_lexicon

@@ -1,6 +1,7 @@
 """The controller in a cluster, with a provider in memory."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,7 +10,8 @@ from windlass import ApiError
 from windlass.apis.resources import INGRESSES, SERVICES
 from windlass.client import Informer
 from windlass_dns import ProviderError, Record
-from windlass_dns.names import ZONES
+from windlass_dns.names import OVERRIDE_ANNOTATION, ZONES
+from windlass_dns.solver import DnsSolver
 
 SHOP = f"shop.{DOMAIN}"
 TOKEN = "the-secret-token"
@@ -24,9 +26,20 @@ def status_of(world):
     return world.cluster.get(ZONES, DOMAIN)["status"]
 
 
-def causes(world, **subject):
+def problems(world, **subject):
     response = world.cluster.run(lambda client: client.raw("GET", "/windlass.dev/diagnosis", params=subject))
-    return [problem["cause"] for problem in json.loads(response.body)["problems"] if "DNS" in problem["reason"]]
+    return json.loads(response.body)["problems"]
+
+
+def causes(world, **subject):
+    return [problem["cause"] for problem in problems(world, **subject) if "DNS" in problem["reason"]]
+
+
+def accepted(world, host):
+    def call(client):
+        return DnsSolver(SimpleNamespace(client=client, clock=None), list).accepted_hosts("default", [host])
+
+    return world.cluster.run(call)
 
 
 @pytest.fixture
@@ -128,8 +141,11 @@ def test_a_deleted_zone_waits_for_its_provider(published):
     published.cluster.delete(ZONES, DOMAIN)
     published.cluster.advance(5)
     assert "set spec.keepRecords" in published.events("DNSProviderFailed")
+    published.cluster.advance(15)
+    (problem,) = problems(published, kind="dnszone", name=DOMAIN)
+    assert "(OSError: down). To leave them, set spec.keepRecords" in problem["cause"]
     published.provider.error = None
-    published.cluster.advance(30)
+    published.cluster.advance(60)
     assert (published.cluster.list(ZONES), published.provider.records) == ([], set())
 
 
@@ -172,12 +188,89 @@ def test_a_rate_limit_is_respected(world):
     assert a_record(SHOP) in world.provider.records
 
 
-def test_a_host_that_the_provider_rejects_does_not_block_the_others(world, monkeypatch):
+@pytest.fixture
+def with_bad_host(world, monkeypatch):
     read = world.provider.list_records
     monkeypatch.setattr(world.provider, "list_records", lambda name: 1 / 0 if name.startswith("bad.") else read(name))
-    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("web", f"bad.{DOMAIN}", SHOP))
-    world.cluster.advance(10)
-    assert world.provider.addresses() == {f"{SHOP} A {ADDRESS}"}
+    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("bad", f"bad.{DOMAIN}"))
+    return world
+
+
+def test_a_host_that_the_provider_rejects_does_not_delay_the_others(with_bad_host):
+    with_bad_host.cluster.advance(80)
+    with_bad_host.apply(ingress("web", SHOP))
+    assert with_bad_host.provider.addresses() == {f"{SHOP} A {ADDRESS}"}
+    assert "error" not in status_of(with_bad_host)
+    assert SHOP not in with_bad_host.events("DNSRecordFailed")
+
+
+def test_a_failed_host_without_records_leaves_with_its_ingress(with_bad_host):
+    with_bad_host.apply(ingress("web", SHOP, f"bad.a.{DOMAIN}"))
+    with_bad_host.change_leader()
+    with_bad_host.cluster.delete("ingresses", "bad")
+    with_bad_host.apply(ingress("web", SHOP))
+    with_bad_host.cluster.advance(30)
+    assert [entry["name"] for entry in status_of(with_bad_host)["hosts"]] == [SHOP]
+
+
+def test_a_zone_that_never_worked_can_be_deleted(world):
+    world.provider.error = OSError("denied")
+    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("web", SHOP))
+    world.cluster.delete(ZONES, DOMAIN)
+    world.cluster.advance(5)
+    assert world.cluster.list(ZONES) == []
+
+
+def test_a_zones_error_ends_although_the_host_that_met_it_is_deleted(published):
+    published.provider.error = OSError("down")
+    published.apply(ingress("new", f"new.{DOMAIN}"))
+    published.cluster.delete("ingresses", "new")
+    published.provider.error = None
+    published.cluster.advance(30)
+    assert "error" not in status_of(published)
+
+
+def test_a_host_is_not_untouched_when_its_first_marker_is_written(world, monkeypatch):
+    """The status that a crash during the batch would leave."""
+    monkeypatch.setattr("windlass_dns.journal.Journal.settle", lambda _journal, _status: None)
+    world.provider.writes_left = 1
+    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("web", SHOP))
+    assert "untouched" not in status_of(world)["hosts"][0]
+
+
+def test_a_host_that_is_delegated_later_leaves_with_a_warning(published):
+    published.provider.records.add(Record(SHOP, "NS", "ns.other.test"))
+    published.cluster.delete("ingresses", "web")
+    published.cluster.advance(3)
+    assert "hosts" not in status_of(published)
+    assert f"{SHOP} is delegated" in published.events("DNSRecordsLeft")
+
+
+def test_the_hosts_of_a_failing_zone_wait_for_it(world):
+    hosts = [SHOP, f"www.{DOMAIN}"]
+    world.provider.error = OSError("denied")
+    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("web", *hosts))
+    assert [accepted(world, host) for host in hosts] == [None, None]
+    world.provider.error = None
+    world.cluster.advance(30)
+    assert [accepted(world, host) for host in hosts] == [[SHOP], [f"www.{DOMAIN}"]]
+
+
+def test_a_trusted_namespace_can_override_a_wildcard(world):
+    world.provider.records.add(a_record(f"*.{DOMAIN}", "198.51.100.80"))
+    web = ingress("web", SHOP)
+    world.apply(zone(ingressAddresses=[ADDRESS]), web)
+    assert OVERRIDE_ANNOTATION in world.events("DNSRecordConflict")
+    web["metadata"]["annotations"] = {OVERRIDE_ANNOTATION: "true"}
+    world.apply(web)
+    assert a_record(SHOP) in world.provider.records
+
+
+def test_why_names_the_annotation_that_orders_a_certificate(world):
+    web = ingress("web", SHOP, secured=[SHOP])
+    web["metadata"]["annotations"] = {"kubernetes.io/tls-acme": "true"}
+    world.apply(web)
+    assert "windlass.dev/tls-acme" in str(problems(world, kind="ingress", namespace="default", name="web"))
 
 
 def test_a_challenge_that_a_stopped_manager_left_is_removed(world):

@@ -1,5 +1,7 @@
 """A cluster changes only the records that it created."""
 
+from unittest.mock import AsyncMock
+
 import pytest
 
 from tests.support.dns_zones import ADDRESS, DOMAIN, MemoryProvider, a_record, ingress, zone
@@ -19,11 +21,12 @@ OTHER_ADDRESS = "192.0.2.2"
 def publisher(provider, owner="one", **spec):
     obj = zone(ttlSeconds=60, **spec) | {"status": {"owner": owner}}
     session = Session(obj, None, SystemClock(), lambda: [[DriverRegistration("memory", lambda _zone: provider)]])
-    return Publisher(session, obj)
+    return Publisher(session, obj, AsyncMock())
 
 
 async def publish(provider, *targets, host=HOST, namespace="team", wants_records=True, is_ingress=True, **settings):
-    desired = Desired(namespace, records_for(host, targets), wants_records, is_ingress)
+    overrides = settings.pop("overrides", False)
+    desired = Desired(namespace, records_for(host, targets), wants_records, is_ingress, overrides)
     return await publisher(provider, **settings).publish(host, desired)
 
 
@@ -191,6 +194,74 @@ async def test_a_host_of_a_delegated_domain_gets_no_records(provider, host, is_p
     outcome = await publish(provider, ADDRESS, host=host, delegatedDomains=[f"sub.{DOMAIN}", "other.test"])
     assert outcome.certifiable
     assert bool(provider.records) is is_published
+
+
+@pytest.mark.parametrize("label", ["sub", "x.sub", "a.b.sub", "*.sub"])
+async def test_nothing_is_written_at_or_below_an_ns_record(label):
+    provider = MemoryProvider(Record(f"sub.{DOMAIN}", "NS", "ns.other.test"))
+    provider.writes_left = 0
+    outcome = await publish(provider, ADDRESS, host=f"{label}.{DOMAIN}")
+    assert (outcome.state, outcome.certifiable) == ("Conflict", False)
+    assert f"sub.{DOMAIN} is delegated to ns.other.test" in outcome.message
+
+
+async def test_the_ns_records_of_the_apex_are_no_delegation():
+    provider = MemoryProvider(Record(DOMAIN, "NS", "ns.other.test"))
+    assert (await publish(provider, ADDRESS)).state == "Published"
+
+
+@pytest.fixture
+def legacy():
+    return MemoryProvider(a_record(f"*.legacy.{DOMAIN}", OTHER_ADDRESS))
+
+
+@pytest.mark.parametrize("label", ["b", "a.b", "*.b"])
+@pytest.mark.parametrize(
+    "settings",
+    [{}, {"overrides": True}, {"namespace": "default"}, {"namespace": "default", "wants_records": False}],
+    ids=["tenant", "annotated-tenant", "trusted", "certificate"],
+)
+async def test_a_third_party_wildcard_is_not_hidden(legacy, label, settings):
+    legacy.writes_left = 0
+    targets = [ADDRESS] if settings.get("wants_records", True) else []
+    outcome = await publish(legacy, *targets, host=f"{label}.legacy.{DOMAIN}", **settings)
+    assert (outcome.state, outcome.certifiable) == ("Conflict", False)
+    assert f"hide that wildcard from b.legacy.{DOMAIN} and" in outcome.message
+
+
+async def test_a_host_without_an_address_gets_no_challenge_below_a_wildcard(legacy):
+    assert not (await publish(legacy, host=f"b.legacy.{DOMAIN}")).certifiable
+
+
+async def test_a_wildcard_that_leads_here_is_enough(legacy):
+    legacy.writes_left = 0
+    outcome = await publish(legacy, OTHER_ADDRESS, host=f"b.legacy.{DOMAIN}")
+    assert (outcome.state, outcome.certifiable) == ("Unmanaged", False)
+
+
+async def test_another_clusters_wildcard_is_not_hidden(provider):
+    await publish(provider, OTHER_ADDRESS, host=f"*.{DOMAIN}", owner="two")
+    assert (await publish(provider, ADDRESS)).state == "Conflict"
+
+
+async def test_the_clusters_own_wildcard_is_no_conflict(provider):
+    await publish(provider, OTHER_ADDRESS, host=f"*.{DOMAIN}")
+    assert (await publish(provider, ADDRESS)).state == "Published"
+
+
+@pytest.mark.parametrize(
+    ("existing", "label"),
+    [("b", "a.b"), ("b", "*.b"), ("b", "b"), ("*.b", "b")],
+)
+async def test_a_wildcard_does_not_reach_past_a_name_that_exists(legacy, existing, label):
+    legacy.records.add(Record(f"{existing}.legacy.{DOMAIN}", "TXT", "exists"))
+    assert (await publish(legacy, ADDRESS, host=f"{label}.legacy.{DOMAIN}")).state == "Published"
+
+
+async def test_a_wildcard_that_comes_later_does_not_unpublish_a_host(provider):
+    await publish(provider, ADDRESS)
+    provider.records.add(a_record(f"*.{DOMAIN}", OTHER_ADDRESS))
+    assert (await publish(provider, ADDRESS)).state == "Published"
 
 
 def test_a_tls_entry_alone_requests_no_records():

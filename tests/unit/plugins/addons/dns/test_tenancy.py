@@ -151,6 +151,11 @@ def test_the_solver_declines_a_host_that_is_not_certifiable():
     assert _is_accepted("a", SHOP, [found]) is False
 
 
-@pytest.mark.parametrize(("host", "expected"), [(SHOP, False), (WILDCARD, None)])
-def test_a_failing_zone_holds_up_only_wildcards(host, expected):
-    assert _is_accepted("a", host, [holding() | {"status": {"error": "down"}}]) is expected
+@pytest.mark.parametrize("host", [SHOP, WILDCARD])
+def test_a_failing_zone_holds_up_its_new_hosts(host):
+    assert _is_accepted("a", host, [holding() | {"status": {"error": "down"}}]) is None
+
+
+def test_a_host_whose_rejection_may_be_unlisted_is_not_held_up():
+    rejected = [{"name": f"host{number}.{DOMAIN}", "namespace": "b"} for number in range(100)]
+    assert _is_accepted("a", SHOP, [holding() | {"status": {"rejected": rejected}}]) is False

@@ -11,6 +11,7 @@ import pytest
 from tests.support.cluster import Cluster
 from tests.support.small_wheels import write_wheel
 from windlass.testing.ports import free_port
+from windlass_cluster.processes import ProcessTable
 
 pytestmark = pytest.mark.long
 ROUTE = """
@@ -132,9 +133,12 @@ def test_a_process_that_exits_some_time_after_its_start_is_rolled_back(machine, 
     agent, now = machine.process("hostagent"), tmp_path / "now"
     source = EXITS.format(process=process, signal=str(now))
     start_and_abandon(machine, write_wheel(tmp_path, "exits", "1", plugin=source))
-    machine.wait(lambda: machine.process("hostagent") != agent and (machine.data_dir / "run/hostagent.kept").exists())
+    processes = ProcessTable(machine.data_dir / "run", machine.data_dir / "logs")
+    machine.wait(lambda: machine.process("hostagent") != agent and "hostagent" in processes.supervised())
     now.touch()
-    assert f"{process} exited with code" in wait_rolled_back(machine)
+    reason = wait_rolled_back(machine)
+    assert "exited with code" in reason
+    assert process in reason.partition("; last lines")[0]
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,8 @@ from windlass.errors import WindlassError
 PLUGINS = "plugins"
 """The kind of step that changes the cluster's plugins."""
 SETTLE_SECONDS = 10
+LEFT = "it has left the cluster"
+"""The message of a worker that is `OFF` because its Nodes were deleted. Earlier releases cannot read a new state."""
 PLAIN_WORD = r"\w[\w.+!-]*"
 
 

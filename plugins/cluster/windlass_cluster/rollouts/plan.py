@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 
-from windlass_cluster.rollouts.model import Phase, Progress, Report, Rollout, State
+from windlass_cluster.rollouts.model import LEFT, Phase, Progress, Report, Rollout, State
 
 BUSY = (State.APPLYING, State.RETURNING)
 """The machine's processes are restarting, so no other machine gets a turn."""
@@ -15,16 +15,23 @@ MAX_MESSAGE_LENGTH = 300
 """The messages of all machines must fit into one object. Each machine's report has its whole message."""
 
 
-def advance(rollout: Rollout, reports: Mapping[str, Report], silent: Collection[str]) -> Rollout:
-    """Return an active rollout after the machines' reports. `silent` are the `awaited` machines that have timed out."""
+def advance(
+    rollout: Rollout, reports: Mapping[str, Report], silent: Collection[str], left: Collection[str] = ()
+) -> Rollout:
+    """Return an active rollout after the machines' reports.
+
+    `silent` are the `awaited` machines that have timed out. The reports of those that have `left` the cluster do not
+    count, because a machine that is being deleted may report anything.
+    """
+    members = {name: report for name, report in reports.items() if name not in left}
     known = {machine.name for machine in rollout.machines}
-    joined = [Progress(name) for name in sorted(reports.keys() - known) if reports[name].rollout == rollout.id]
+    joined = [Progress(name) for name in sorted(members.keys() - known) if members[name].rollout == rollout.id]
     machines = tuple(
-        _progress(rollout, machine, reports.get(machine.name, Report(machine.name)), is_silent=machine.name in silent)
+        _progress(rollout, machine, reports.get(machine.name, Report(machine.name)), silent, left)
         for machine in (*rollout.machines, *joined)
     )
     if rollout.phase is not Phase.RETURNING:
-        failure = _failure(rollout, reports, silent)
+        failure = _failure(rollout, members, silent)
         if failure:
             rollout = replace(rollout, phase=Phase.RETURNING, message=failure)
     rollout = replace(rollout, machines=machines)
@@ -42,8 +49,12 @@ def awaited(rollout: Rollout) -> set[str]:
     return {machine.name for machine in rollout.machines if machine.state in states or machine.name == rollout.turn}
 
 
-def _progress(rollout: Rollout, machine: Progress, report: Report, *, is_silent: bool) -> Progress:
-    if is_silent:
+def _progress(
+    rollout: Rollout, machine: Progress, report: Report, silent: Collection[str], left: Collection[str]
+) -> Progress:
+    if machine.name in left:
+        return Progress(machine.name, State.OFF, LEFT, report.beat)
+    if machine.name in silent:
         return Progress(machine.name, State.OFF, "it does not respond", report.beat)
     if machine.state is State.OFF and machine.beat == report.beat:
         return machine

@@ -21,7 +21,7 @@ from windlass_cluster.resolving.resolution import Resolution
 from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.resolving.wheels import Wheel
 from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
-from windlass_cluster.rollouts.model import SETTLE_SECONDS, Change, Rollout, RolloutError
+from windlass_cluster.rollouts.model import LEFT, SETTLE_SECONDS, Change, Rollout, RolloutError
 from windlass_cluster.rollouts.progress import SKIPPED
 from windlass_cluster.rollouts.upgrade.checks import (
     RESTART,
@@ -191,5 +191,7 @@ def _summarize(rollout: Rollout, result: str, advice: str) -> None:
     done = [machine.name for machine in rollout.machines if machine.state not in SKIPPED]
     report(f"{result} {', '.join(done)}")
     for machine in rollout.machines:
-        if machine.state in SKIPPED:
+        if machine.message == LEFT:
+            report(f"{machine.name} was skipped ({LEFT})")
+        elif machine.state in SKIPPED:
             warn(f"{machine.name} was skipped ({machine.message}); {advice}")

@@ -1,7 +1,7 @@
 """Advance the rollout. The helper of every control plane does so, and conditional writes keep them consistent."""
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
@@ -52,7 +52,7 @@ def coordinate(connection: Connection, stored: Obj, silences: Silences) -> Rollo
     """Advance and return the active rollout in `stored`. Raises RequestError, also if another machine was faster."""
     rollout = wire.rollout_of(stored)
     reports = {report.name: report for report in map(wire.report_of, connection.items(wire.REPORTS))}
-    advanced = advance(rollout, reports, silences.observe(rollout, reports))
+    advanced = advance(rollout, reports, silences.observe(rollout, reports), _left_workers(connection, reports))
     if advanced != rollout:
         connection.request(path_of(wire.ROLLOUTS, name=wire.NAME), "PUT", wire.rollout_object(advanced, stored))
     if not advanced.is_active:
@@ -60,6 +60,21 @@ def coordinate(connection: Connection, stored: Obj, silences: Silences) -> Rollo
             collect(connection, advanced, reports)
         delete_probes(connection)
     return advanced
+
+
+def _left_workers(connection: Connection, reports: Mapping[str, Report]) -> list[str]:
+    """Return the workers that have left the cluster. A control plane runs on without its Node."""
+    workers = [report for report in reports.values() if not report.is_control_plane]
+    if workers:
+        with suppress(RequestError):  # the change may be the cause, and the machines must still return
+            return _without_nodes(connection, workers)
+    return []
+
+
+def _without_nodes(connection: Connection, reports: Iterable[Report]) -> list[str]:
+    """Return the machines whose Nodes were all deleted."""
+    nodes = {node["metadata"]["name"] for node in connection.items(NODES, METADATA)}
+    return [report.name for report in reports if report.nodes and nodes.isdisjoint(report.nodes)]
 
 
 def collect(connection: Connection, rollout: Rollout, reports: Mapping[str, Report]) -> None:
@@ -71,7 +86,5 @@ def collect(connection: Connection, rollout: Rollout, reports: Mapping[str, Repo
         # The age of a chunk from the future is unknown. It is kept, since it may be part of an upload.
         if name not in needed and datetime.now(UTC) - created > UPLOAD_AGE:
             connection.delete(wire.CHUNKS, name)
-    nodes = {node["metadata"]["name"] for node in connection.items(NODES, METADATA)}
-    for report in reports.values():
-        if report.nodes and nodes.isdisjoint(report.nodes):
-            connection.delete(wire.REPORTS, report.name)
+    for name in _without_nodes(connection, reports.values()):
+        connection.delete(wire.REPORTS, name)

@@ -133,7 +133,8 @@ class Pooled:
             while True:
                 self._death = asyncio.Event()
                 context = replace(self.context, client=self.wrap_client(self.context.client))
-                await first(run(controller.PoolController(context, first_one._registrations)), self._death.wait())
+                leader = controller.PoolController(context, first_one._registrations, first_one._owners)
+                await first(run(leader), self._death.wait())
 
         async def run_all(first_one):
             await first(run_each_leader(first_one), *([run(first_one)] if self.has_rival else []))

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from packaging.utils import canonicalize_name
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.meta import annotations_of, key_of
+from windlass.apimachinery.scheme import KindDefinition, Resource
 from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recorded_options
@@ -17,17 +18,21 @@ from windlass.cli.machine_plugins import MachinePlugins
 from windlass.errors import NotFoundError, PluginError, WindlassError
 from windlass.plugin import hookspecs
 from windlass.plugin.files import module_name
-from windlass.plugin.introspection import REGISTERING_HOOKS
+from windlass.plugin.introspection import REGISTERING_HOOKS, SPECS
 from windlass.plugin.loading.dependencies import ATTRIBUTE, requirements_of
 from windlass.plugin.loading.installation import check_removable
-from windlass.plugin.loading.manager import PluginManager
+from windlass.plugin.loading.manager import Owned, PluginManager
 from windlass.plugin.loading.records import FILE, PluginState, label
 from windlass.plugin.loading.requirements import find_needs
 from windlass.plugin.loading.selection import full_name
 from windlass.plugin.loading.shared_modules import find_shared_modules
+from windlass.plugin.reports.comparing import shortened
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+
+NEEDS_PLUGIN = "windlass.dev/needs-plugin"
+"""On an object of a third-party plugin's kind: another plugin, which implements a hook for that object."""
 
 
 def distribution_of(manager: PluginManager, name: str) -> str:
@@ -69,15 +74,27 @@ def find_obstacles(
         for name in names
         if manager.records[name].state is not PluginState.LOADED
     ]
-    served = [kind.value.resource for kind in kinds if kind.owner in names and kind.value.served]
-    resources = {resource.qualified: resource for resource in reversed(served)}
-    if not resources:
+    own = _resources_of(kinds, names)
+    others = []
+    if any(hook not in SPECS for name in names for hook in manager.records[name].hooks):
+        third_party = {name for name, record in manager.records.items() if record.is_third_party}
+        others = _resources_of(kinds, third_party.difference(names))
+    if not (own or others):
         return found
+
+    async def check(client: "Client") -> list[str]:
+        return [*await with_objects(client, own), *await objects_needing(client, others, names)]
+
     try:
-        stored = connect(data_dir, kubeconfig).run(lambda client: with_objects(client, list(resources.values())))
+        return [*found, *connect(data_dir, kubeconfig).run(check)]
     except WindlassError as error:
-        return [*found, f"cannot check for {', '.join(resources)}: {error}"]
-    return [*found, *stored]
+        return [*found, f"cannot check for {', '.join(one.qualified for one in (*own, *others))}: {error}"]
+
+
+def _resources_of(kinds: Sequence[Owned[KindDefinition]], owners: Collection[str]) -> list[Resource]:
+    """Return one served version of each kind of these plugins."""
+    served = [kind.value.resource for kind in kinds if kind.owner in owners and kind.value.served]
+    return list({resource.qualified: resource for resource in reversed(served)}.values())
 
 
 def find_dependents(
@@ -157,4 +174,16 @@ async def with_objects(client: "Client", resources: Sequence[Resource]) -> list[
                 found.append(
                     f"{resource.qualified} exist (`kubectl delete {resource.qualified} --all --all-namespaces`)"
                 )
+    return found
+
+
+async def objects_needing(client: "Client", resources: Sequence[Resource], names: Collection[str]) -> list[str]:
+    """Return an obstacle for each resource with objects that need one of these plugins."""
+    found = []
+    for resource in resources:
+        with suppress(NotFoundError):  # the cluster has not loaded the resource's plugin
+            objects = (await client.list(resource, metadata_only=True))["items"]
+            needing = [key_of(obj) for obj in objects if annotations_of(obj).get(NEEDS_PLUGIN) in names]
+            if needing:
+                found.append(f"it is needed by {resource.qualified} {shortened(needing)}")
     return found

@@ -423,8 +423,8 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
     NAME is the name of the plugin or of its package.
 
     Fails while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, another plugin
-    needs them, or the configuration refers to them. Remaining objects return after a reinstall, unless their namespace
-    is deleted. The package's libraries stay installed.
+    or an object needs them, or the configuration refers to them. Remaining objects return after a reinstall, unless
+    their namespace is deleted. The package's libraries stay installed.
     """
     cluster_plugins.check_local("uninstall", [name], data_dir)
     manager = _loaded(recall_plugins(data_dir, config_path))

@@ -7,10 +7,12 @@ from contextlib import suppress
 from windlass import ControllerContext, NotFoundError, Obj, ObjView
 from windlass.apis.resources import INGRESSES, SECRETS, SERVICES
 from windlass.client import KeyedLoop, own_key, split_key
+from windlass.objects import annotations_of
 from windlass_dns.claims import Claim, annotation_errors, claims_of_ingress, claims_of_service
 from windlass_dns.events import REJECTED, HostEvents
 from windlass_dns.identity import confirm_identity
-from windlass_dns.names import FINALIZER, HOSTS_ANNOTATION, PLUGIN, SECRET_NAMESPACE, ZONES
+from windlass_dns.names import FINALIZER, HOSTS_ANNOTATION, NEEDS_PLUGIN_ANNOTATION, PLUGIN, SECRET_NAMESPACE, ZONES
+from windlass_dns.owners import find_owners
 from windlass_dns.session import Registrations, Sessions
 from windlass_dns.tenancy import Allocation, allocate
 from windlass_dns.zone_sync import ZoneSync
@@ -30,6 +32,7 @@ class DnsController:
         self._context = context
         self._client = context.client
         self._sessions = Sessions(context.client, context.clock, registrations)
+        self._owners = find_owners(registrations)
         self._workers: dict[str, tuple[str, ZoneSync]] = {}
         informer = context.informers.informer
         self._zones = informer(ZONES)
@@ -87,6 +90,10 @@ class DnsController:
             return None
         if FINALIZER not in finalizers:
             await self._set_finalizers(zone, [*finalizers, FINALIZER])
+            return 0.0
+        owner = self._owners.get(zone["spec"]["provider"])
+        if owner and annotations_of(zone).get(NEEDS_PLUGIN_ANNOTATION) != owner:
+            await self._client.patch(ZONES, domain, {"metadata": {"annotations": {NEEDS_PLUGIN_ANNOTATION: owner}}})
             return 0.0
         if not await confirm_identity(self._context, zone):
             return 0.0

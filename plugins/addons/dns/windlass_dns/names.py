@@ -10,6 +10,8 @@ FINALIZER = "dns.windlass.dev/records"
 HOSTS_ANNOTATION = "dns.windlass.dev/hosts"
 OVERRIDE_ANNOTATION = "dns.windlass.dev/override-wildcard"
 ACME_ANNOTATION = "windlass.dev/tls-acme"
+NEEDS_PLUGIN_ANNOTATION = "windlass.dev/needs-plugin"
+"""On a DNSZone, the plugin of its provider."""
 ALL_NAMESPACES = "*"
 MAX_REJECTIONS = 100
 """In a DNSZone's status."""

@@ -1,7 +1,7 @@
 """The controller in the manager. Without a pool, it only watches for one."""
 
 import asyncio
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Mapping, Sequence
 from contextlib import ExitStack
 
 from windlass import ConflictError, ControllerContext, NotFoundError, Obj, WindlassError
@@ -38,10 +38,11 @@ log = get_logger(__name__)
 class PoolController:
     """Syncs all pools together, because a pod needs a machine of only one of them."""
 
-    def __init__(self, context: ControllerContext, registrations: Registrations) -> None:
+    def __init__(self, context: ControllerContext, registrations: Registrations, owners: Mapping[str, str]) -> None:
         self._context = context
         self._clock = context.clock
         self._registrations = registrations
+        self._owners = owners
         self._pools = context.informers.informer(POOLS)
         self._models = Models(context.client)
         self._changed = asyncio.Event()
@@ -132,6 +133,7 @@ class PoolController:
                 self._scalings[uid] = Scaling(pool, caches, self._clock)
             if await self._attempt(self._scalings[uid].pool.advance(problem)):
                 advanced.append(self._scalings[uid])
+                await self._attempt(self._scalings[uid].pool.record.name_plugin(self._owners))
         return sorted(advanced, key=Scaling.size)
 
     def _plan(

@@ -40,7 +40,8 @@ def register_controllers() -> Sequence[ControllerRegistration]:
         return [registration for result in relay.register_machine_providers() for registration in result]
 
     def build(context: Any) -> Any:
-        return resolve_name("windlass_pools.controller:PoolController")(context, registrations)
+        owners = resolve_name("windlass_pools.owners:find_owners")(relay.register_machine_providers)
+        return resolve_name("windlass_pools.controller:PoolController")(context, registrations, owners)
 
     return [ControllerRegistration("pools", build)]
 

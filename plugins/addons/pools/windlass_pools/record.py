@@ -1,13 +1,21 @@
 """A pool's stored object: its status, and the finalizers that keep it and its credentials while it has machines."""
 
 import copy
+from collections.abc import Mapping
 from contextlib import suppress
 
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import NAMESPACES, SECRETS
 from windlass.client import Client, Informer
 from windlass.objects import annotations_of, is_being_deleted
-from windlass_pools.names import CLUSTER_ANNOTATION, FINALIZER, POOLS, SECRET_NAMESPACE, secret_finalizer
+from windlass_pools.names import (
+    CLUSTER_ANNOTATION,
+    FINALIZER,
+    NEEDS_PLUGIN_ANNOTATION,
+    POOLS,
+    SECRET_NAMESPACE,
+    secret_finalizer,
+)
 
 
 class Record:
@@ -41,6 +49,14 @@ class Record:
             system = await self._client.get(NAMESPACES, SECRET_NAMESPACE)
             self.status["cluster"] = annotations_of(system).get(CLUSTER_ANNOTATION) or system["metadata"]["uid"]
             await self.save()
+
+    async def name_plugin(self, owners: Mapping[str, str]) -> None:
+        """Annotate the pool with the plugin of its provider, if `owners` has that. Raises ApiError."""
+        owner = owners.get(self.pool["spec"]["provider"]["name"])
+        if owner and annotations_of(self.pool).get(NEEDS_PLUGIN_ANNOTATION) != owner:
+            metadata = self.pool["metadata"]
+            patch = {"resourceVersion": metadata["resourceVersion"], "annotations": {NEEDS_PLUGIN_ANNOTATION: owner}}
+            self.pool = await self._client.patch(POOLS, metadata["name"], {"metadata": patch})
 
     async def save(self) -> None:
         """Store the status if it has changed. The finalizers come before the first machine. Raises ApiError."""

@@ -106,3 +106,23 @@ def test_a_runtime_that_the_configuration_selects_is_kept(tmp_path, pip_calls, m
     with pytest.raises(PluginError, match="the configuration selects runtimes/toy"):
         uninstall(tmp_path, "notes", "--config", config)
     assert "allowed still names notes" in uninstall(tmp_path, "notes", "--config", config, "--force").stderr
+
+
+@pytest.mark.long
+def test_a_plugin_that_an_object_needs_is_kept(tmp_path, pip_calls, monkeypatch, windlass_cluster_factory):
+    info = tmp_path / "site" / "windlass_pen-1.dist-info"
+    info.mkdir()
+    (info / "METADATA").write_text("Metadata-Version: 2.1\nName: windlass-pen\nVersion: 1\n")
+    (info / "entry_points.txt").write_text("[windlass]\npen = windlass_pen\n")
+    source = "from windlass import hookimpl\n@hookimpl(optionalhook=True)\ndef register_pens(): return []\n"
+    (info.parent / "windlass_pen.py").write_text(source)
+    monkeypatch.syspath_prepend(info.parent)  # clears the importers' caches
+    cluster = windlass_cluster_factory(plugins=["notes"], nodes=0, controllers=[])
+    for name, needed in {"a": "pen", "b": "pencil"}.items():
+        metadata = {"name": name, "annotations": {"windlass.dev/needs-plugin": needed}}
+        cluster.apply({"apiVersion": "example.org/v1", "kind": "Note", "metadata": metadata})
+    with pytest.raises(PluginError, match=r"uninstalled: it is needed by notes\.example\.org default/a\. Pass"):
+        uninstall(tmp_path, "pen", "--kubeconfig", cluster.kubeconfig)
+    cluster.delete("notes", "a")
+    uninstall(tmp_path, "pen", "--kubeconfig", cluster.kubeconfig)
+    assert pip_calls == ["windlass-pen"]

@@ -127,8 +127,8 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
 def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int, *, force: bool, dry_run: bool) -> None:
     """Remove plugins, with their configuration sections, from every machine of the cluster.
 
-    Fails while objects of their kinds exist, or a node uses one of their drivers. Remaining objects return after a
-    reinstall, unless their namespace is deleted.
+    Fails while objects of their kinds exist, other objects need them, or a node uses one of their drivers. Remaining
+    objects return after a reinstall, unless their namespace is deleted.
     """
     description = f"uninstall {' '.join(names)}"
     earlier = call(connection, Rollouts.read)

@@ -9,7 +9,7 @@ from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import PLUGINREPORTS
-from windlass.cli.uninstalling import with_objects
+from windlass.cli.uninstalling import objects_needing, with_objects
 from windlass.client import Client
 from windlass.client.discovery import discover
 from windlass.errors import ApiError, PluginError
@@ -39,9 +39,12 @@ async def find_obstacles(client: Client, plugin: Plugin) -> list[str]:
     try:
         reports = (await client.list(PLUGINREPORTS))["items"]
         obstacles, kinds = _read_reports(reports, plugin)
-        if kinds:
-            resources = [found.resource for found in (await discover(client)).resources if found.kind in kinds]
-            obstacles += await with_objects(client, resources)
+        other_kinds = _third_party_kinds(reports) - kinds
+        if kinds or other_kinds:
+            served = (await discover(client)).resources
+            obstacles += await with_objects(client, [found.resource for found in served if found.kind in kinds])
+            others = [found.resource for found in served if found.kind in other_kinds]
+            obstacles += await objects_needing(client, others, plugin.entry_points)
     except ApiError as error:
         return [f"cannot check whether {plugin.name} is in use: {error}"]
     return obstacles
@@ -57,8 +60,17 @@ def _read_reports(reports: Sequence[Obj], plugin: Plugin) -> tuple[list[str], se
             if entry["name"] not in plugin.entry_points:
                 continue
             drivers = entry.get("drivers") or ()
-            kinds |= {driver.removeprefix("kinds/") for driver in drivers if driver.startswith("kinds/")}
+            kinds |= _kinds_of(entry)
             obstacles += [f"{spec['instance']} uses {driver}" for driver in drivers if driver.startswith(CHOSEN)]
             if spec["process"] == "apiserver" and entry["state"] != "loaded":
                 obstacles.append(f"{entry['name']} is not loaded, so its kinds are unknown")
     return list(dict.fromkeys(obstacles)), kinds
+
+
+def _third_party_kinds(reports: Sequence[Obj]) -> set[str]:
+    entries = [entry for report in reports for entry in report["spec"].get("plugins") or ()]
+    return {kind for entry in entries if entry.get("distribution") for kind in _kinds_of(entry)}
+
+
+def _kinds_of(entry: Obj) -> set[str]:
+    return {driver.removeprefix("kinds/") for driver in entry.get("drivers") or () if driver.startswith("kinds/")}

@@ -6,6 +6,7 @@ from typing import Any
 import requests
 
 from windlass import DriverRegistration, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_dns import Record, Zone
 
 windlass_hookspec_versions = (1,)
@@ -53,3 +54,9 @@ class PowerDns:
 def register_dns_providers() -> Sequence[DriverRegistration]:
     """Register the provider."""
     return [DriverRegistration("powerdns", PowerDns)]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Declare that a drill has nothing to silence here: it removes all DNSZones."""
+    return [RestoreRules("powerdns")]

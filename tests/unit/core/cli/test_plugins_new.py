@@ -2,9 +2,11 @@
 
 import os
 import re
+import runpy
 import shlex
 import subprocess
 import sys
+import tarfile
 import tomllib
 
 import pytest
@@ -14,6 +16,7 @@ from tests.support.command_line import run_windlass
 from tests.support.repository import ROOT
 from windlass.cli.scaffold import EXTENSIONS, SUMMARIES, WORKFLOW, Scaffold
 from windlass.errors import PluginError
+from windlass.plugin.interfaces.restore import RestoreRules
 
 
 def test_the_next_step_needs_only_windlass_on_the_path(tmp_path):
@@ -168,3 +171,19 @@ def test_the_workflow_installs_the_extension_from_the_clone(new, project, kind):
 def test_a_provider_cannot_take_its_extensions_name():
     with pytest.raises(PluginError, match="name it after your vendor"):
         Scaffold("machine-provider", "pools")
+
+
+def test_the_sdist_has_all_files_of_the_tests(new, project):
+    new(kind="machine-provider")
+    code = "from setuptools import build_meta; build_meta.build_sdist('dist')"
+    subprocess.run([sys.executable, "-c", code], cwd=project, capture_output=True, check=True)
+    with tarfile.open(project / "dist/windlass_mine-0.1.0.tar.gz") as sdist:
+        packed = {name.partition("/tests/")[2] for name in sdist.getnames() if "/tests/" in name}
+    assert packed == {"conftest.py", "test_plugin.py"}
+
+
+@pytest.mark.parametrize("kind", EXTENSIONS)
+def test_a_provider_declares_that_a_drill_need_not_silence_it(new, project, kind):
+    new(kind=kind)
+    module = runpy.run_path(str(project / "windlass_mine/plugin.py"))
+    assert module["register_restore_rules"]() == [RestoreRules("mine")]

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from windlass import hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_pools import Provider, ProviderContext, ProviderRegistration
 
 windlass_hookspec_versions = (1,)
@@ -19,3 +20,9 @@ def _build(context: ProviderContext) -> Provider:
 def register_machine_providers() -> Sequence[ProviderRegistration]:
     """Register the provider `ec2`."""
     return [ProviderRegistration("ec2", _build, "starts instances on Amazon EC2")]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Declare that a drill has nothing to silence here: it removes all pools."""
+    return [RestoreRules("windlass-pools-ec2")]

@@ -1,10 +1,14 @@
 """Pools in a restore and in a drill."""
 
+import pytest
+
 from tests.support.machine_pools import local_volume
 from tests.support.restores import item, restore_of
 from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMES, SECRETS
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_pools import restoring
 from windlass_pools.names import CLUSTER_ANNOTATION, POOLS
+from windlass_pools.providers import command_plugin, ec2_plugin
 
 VOLUME = item(PERSISTENTVOLUMES, "data", spec=local_volume("m")["spec"])
 
@@ -53,3 +57,8 @@ def test_a_drill_has_no_pool_and_another_identifier():
     restoring.silence(restore)
     assert restore.objects.of(POOLS) == restore.objects.of(SECRETS) == restore.warnings == []
     assert restore.objects.get(NAMESPACES, "kube-system")["metadata"]["annotations"][CLUSTER_ANNOTATION]
+
+
+@pytest.mark.parametrize(("module", "name"), [(command_plugin, "command"), (ec2_plugin, "ec2")])
+def test_a_provider_declares_that_a_drill_need_not_silence_it(module, name):
+    assert module.register_restore_rules() == [RestoreRules(f"windlass-pools-{name}")]

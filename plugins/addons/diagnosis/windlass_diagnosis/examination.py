@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterable, Sequence
+from collections.abc import AsyncIterable, Collection, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -56,6 +56,7 @@ class Examination:
         self._problems: dict[_ProblemKey, Obj] = {}
         # What plugins add to the problems of other checks: by subject and reason, and then by fix.
         self._extensions: dict[tuple[_Subject, str], dict[str, Problem]] = defaultdict(dict)
+        self._replacements: dict[_ProblemKey, Collection[str]] = {}
         self._pending: dict[_Subject, Obj] = {}
         self._reporters: dict[tuple[str, ...], str] = {}
         self._seconds: dict[str, float] = defaultdict(float)
@@ -100,7 +101,7 @@ class Examination:
 
     def report(self, *, is_unlimited: bool = False) -> Obj:
         """Return the response: errors first, then by object."""
-        ordered = sorted(self._problems.items(), key=lambda item: (item[1]["severity"], item[0].subject))
+        ordered = sorted(self._without_symptoms().items(), key=lambda item: (item[1]["severity"], item[0].subject))
         failing = {key.subject for key, entry in ordered if entry["severity"] == "error"}
         # An error is the cause of a stuck rollout, so that is not reported too.
         ordered = [(key, entry) for key, entry in ordered if key.reason != ROLLOUT_STUCK or key.subject not in failing]
@@ -123,6 +124,20 @@ class Examination:
             "simulated": self._is_simulated,
             **({"deleted": True} if self._is_deleted else {}),
         }
+
+    def _without_symptoms(self) -> dict[_ProblemKey, Obj]:
+        """Return the problems, with those that replace others first."""
+        keys_by_subject: dict[_Subject, list[_ProblemKey]] = defaultdict(list)
+        for key in self._problems:
+            if key not in self._replacements:
+                keys_by_subject[key.subject].append(key)
+        problems = {key: self._problems[key] for key in self._replacements} | self._problems
+        for key, reasons in self._replacements.items():
+            for symptom in keys_by_subject[key.subject]:
+                if symptom.reason in reasons:
+                    problems[key] = _with_symptom(problems[key], self._problems[symptom])
+                    problems.pop(symptom, None)
+        return problems
 
     def _extended(self, key: _ProblemKey, entry: Obj) -> Obj:
         for extension in map(_entry, self._extensions.get((key.subject, key.reason), {}).values()):
@@ -184,12 +199,23 @@ class Examination:
             self._extensions[subject, finding.reason].setdefault(finding.fix, finding)
             return
         key = _ProblemKey(subject, finding.reason, finding.cause)
+        if finding.replaces:
+            self._replacements[key] = finding.replaces
         known = self._problems.get(key)
         if known is None or SEVERITY_RANKS[finding.severity] > SEVERITY_RANKS[known["severity"]]:
             entry = about | _entry(finding)
             if obj["kind"] == "Pod":
                 entry["pod"] = obj["metadata"]["name"]
             self._problems[key] = entry
+
+
+def _with_symptom(entry: Obj, symptom: Obj) -> Obj:
+    """Return a problem with the evidence of one that it replaces. What was an error must still fail `apply --wait`."""
+    lines = dict.fromkeys([*entry["evidence"], *(symptom["evidence"] or [symptom["cause"]])])
+    merged = entry | {"evidence": list(lines)[:MAX_EVIDENCE_LINES]}
+    if SEVERITY_RANKS[symptom["severity"]] > SEVERITY_RANKS[entry["severity"]]:
+        merged |= {key: symptom[key] for key in ("severity", "graceSeconds") if key in symptom}
+    return merged
 
 
 def _reason(finding: Finding) -> str:

@@ -1,6 +1,6 @@
 """What a check reports."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Literal
 
@@ -41,12 +41,16 @@ class Problem:
     """Only add `evidence` and `fix` to the object's problem with this `reason`, if another check reports one."""
     details: Mapping[str, str] = field(default_factory=dict, hash=False)
     """Facts for programs, which must not depend on the wording of `cause`."""
+    replaces: Collection[str] = ()
+    """The reasons of the object's problems that are only symptoms of this one. It takes their evidence and severity."""
 
     def __post_init__(self) -> None:
         if self.severity not in ("error", "warning", "note"):
             raise ValueError(f"severity must be 'error', 'warning' or 'note', not {self.severity!r}")
         if isinstance(self.evidence, str):
             raise TypeError("evidence must be a list of lines, not a string")
+        if isinstance(self.replaces, str):
+            raise TypeError("replaces must be a list of reasons, not a string")
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,8 @@ from windlass_pools.provider import Provider, ProviderContext, ProviderRegistrat
 
 T = TypeVar("T")
 Registrations = Callable[[], Sequence[ProviderRegistration]]
+UNUSABLE = "spec.provider cannot be used: "
+"""Begins the error of a provider that was never called, because its name, settings or Secret are wrong."""
 MAX_ERROR_LENGTH = 500
 MIN_SECRET_LENGTH = 6
 """A shorter value is no credential, and hiding it would garble the message."""
@@ -42,11 +44,14 @@ class ProviderCalls:
         )
 
         def work() -> T:
+            prefix = UNUSABLE
             try:
                 with contained():
-                    return method(self._provider(spec["name"], context))
+                    provider = self._provider(spec["name"], context)
+                    prefix = ""
+                    return method(provider)
             except Exception as error:  # noqa: BLE001 - a provider may raise anything
-                raise ProviderError(_describe(error, [hidden, *credentials.values()])) from None
+                raise ProviderError(prefix + _describe(error, [hidden, *credentials.values()])) from None
 
         return await asyncio.to_thread(work)
 
@@ -71,7 +76,7 @@ class ProviderCalls:
         try:
             secret = await self._client.get(SECRETS, name, SECRET_NAMESPACE)
         except NotFoundError:
-            raise ProviderError(f"the Secret {SECRET_NAMESPACE}/{name} does not exist") from None
+            raise ProviderError(f"{UNUSABLE}the Secret {SECRET_NAMESPACE}/{name} does not exist") from None
         data = secret.get("data") or {}
         return {key: base64.b64decode(value).decode(errors="surrogateescape") for key, value in data.items()}
 

@@ -150,7 +150,7 @@ class PoolController:
             scaling.pool.starting() for scaling in self._scalings.values() if scaling not in scalings
         )
         offers = [scaling.offer() for scaling in scalings] if work and is_complete else []
-        with Planner(simulation, offers, daemons) as planner:
+        with Planner(simulation, offers, daemons, caches.nodes.list() if offers else ()) as planner:
             planner.place_all(work, demand.allowances)
             planner.set_leaving(leaving(scalings))
             self._review(scalings, planner, caches)

@@ -1,7 +1,9 @@
 """Empties a machine before it is deleted. Every check here reads the API server, because a cache may be behind."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from windlass import ControllerContext, NotFoundError, Obj, Resource
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
@@ -19,17 +21,24 @@ RELEASE_SECONDS = 60
 """How long a node may take to delete the volumes of fetched runs."""
 
 
-async def empty_machine(name: str, context: ControllerContext, caches: Caches) -> str:
-    """Cordon and drain a machine. Return why it must stay, or ''. It can be repeated. Raises WindlassError."""
+class Drained(NamedTuple):
+    """Why a machine must stay, or '', and the UIDs of the pods that have come to it after the evictions."""
+
+    obstacle: str = ""
+    arrivals: Sequence[str] = ()
+
+
+async def empty_machine(name: str, context: ControllerContext, caches: Caches) -> Drained:
+    """Cordon and drain a machine. It can be repeated. Raises WindlassError."""
     client = context.client
     with suppress(NotFoundError):
         await client.patch(NODES, name, {"spec": {"unschedulable": True}})
         await context.clock.sleep(BINDING_SECONDS)
     contents = await _read_contents(name, client, caches)
     if contents.hold() or not is_ready(contents.node):
-        return contents.remains()
+        return Drained(contents.remains())
     if not is_cordoned(contents.node):
-        return UNCORDONED
+        return Drained(UNCORDONED)
     await drain_node(client, name, timeout_seconds=DRAIN_SECONDS, clock=context.clock)
     # The volumes go first, while their node can delete them. Otherwise their objects would stay for ever.
     for claim in contents.fetched_claims():
@@ -41,7 +50,8 @@ async def empty_machine(name: str, context: ControllerContext, caches: Caches) -
         if not (cached.remains() or cached.fetched_claims()):
             break
         await context.clock.sleep(1)
-    return (await _read_contents(name, client, caches)).remains()
+    contents = await _read_contents(name, client, caches)
+    return Drained(contents.remains(), contents.arrivals())
 
 
 async def _read_contents(name: str, client: Client, caches: Caches) -> Contents:

@@ -1,6 +1,6 @@
 """The reasons for which a machine must not be deleted: work that cannot move, and data that only it has. Pure."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from windlass import Obj, ObjView
@@ -8,7 +8,7 @@ from windlass.objects import annotations_of, get_controller_of, is_being_deleted
 from windlass_kinds.objects.volumes import awaited_uploads, claim_ref, claims_of, fits_node, node_terms, unsent_writes
 from windlass_kinds.objects.workloads import covers
 from windlass_pools.names import KEEP_ANNOTATION
-from windlass_pools.nodes import HOSTNAME, is_ready
+from windlass_pools.nodes import CORDON, HOSTNAME, is_cordoned, is_ready, is_tolerated
 
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 MIRROR = "kubernetes.io/config.mirror"
@@ -68,6 +68,16 @@ class Contents:
         left = (f"pod {key_of(pod)} is still on it" for pod in self.workload())
         return self.hold() or next(left, "")
 
+    def arrivals(self) -> list[str]:
+        """Return the UIDs of the pods that have come despite the cordon. Call it after all pods were evicted."""
+        bound = [pod for pod in self.workload() if pod["spec"].get("nodeName")]
+        return [pod["metadata"]["uid"] for pod in bound] if is_cordoned(self.node) else []
+
+    def pinned(self, uids: Collection[str]) -> str:
+        """Return the text for one of these pods, which have come during an earlier drain, or ''."""
+        found = (pod for pod in self.workload() if pod["metadata"]["uid"] in uids)
+        return next((f"pod {key_of(pod)} was put on it during a drain, as by a `nodeName`" for pod in found), "")
+
     def workload(self) -> list[Obj]:
         """Return the pods that would need another node."""
         return [pod for pod in self.pods if not (is_daemon(pod) or has_ended(pod) or is_being_deleted(pod))]
@@ -115,6 +125,8 @@ class Contents:
             yield f"has the annotation {SAFE_TO_EVICT}: false"
         if not is_ready(self.node):
             yield "cannot be stopped, because the Node is not ready"
+        if is_tolerated({"key": CORDON, "effect": "NoSchedule"}, pod):
+            yield f"tolerates the taint {CORDON}, so a drain would not keep its replacement away"
         for budget in self.budgets:
             if covers(budget, pod) and not (budget.get("status") or {}).get("disruptionsAllowed"):
                 yield f"is protected by the disruption budget {budget['metadata']['name']}"

@@ -11,6 +11,8 @@ from windlass import ObjView
 RANDOM_LENGTH = 6
 """That of a join token's identifier."""
 CHECK_LENGTH = 4
+IDLE = "it is idle"
+"""The message of a running machine that nothing keeps."""
 
 
 class Phase(StrEnum):

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from windlass import Obj, ObjView
 from windlass.objects import int_value, is_condition_true, is_extended, labels_of
+from windlass.plugin.interfaces.cluster_view import Taint, Toleration
 from windlass_kinds.objects.volumes import PROVISIONER_NODE
 from windlass_pools.names import POOL_LABEL
 
@@ -46,10 +47,31 @@ def unfinished_start(node: ObjView | None, spec: ObjView) -> str:
         if is_extended(resource) and int_value(amount) and not int_value(allocatable.get(resource, "0")):
             return f"its Node has no {resource}"
     declared = {CORDON, *(taint["key"] for taint in spec.get("taints") or ())}
-    for taint in _taints(node):
-        if taint["key"] not in declared and taint["effect"] != "PreferNoSchedule":
+    for taint in barring_taints(node):
+        if taint["key"] not in declared:
             return f"its Node has the taint {taint['key']}"
     return ""
+
+
+def barring_taints(node: ObjView) -> list[Obj]:
+    """Return the taints that a pod must tolerate to be scheduled on a Node."""
+    return [taint for taint in _taints(node) if taint["effect"] != "PreferNoSchedule"]
+
+
+def is_tolerated(taint: ObjView, pod: ObjView) -> bool:
+    """Return whether a pod tolerates a taint."""
+    parsed = Taint(key=taint["key"], value=taint.get("value", ""), effect=taint["effect"])
+    for given in pod["spec"].get("tolerations") or ():
+        toleration = Toleration(*(given.get(name, "") for name in Toleration._fields))
+        if toleration.tolerates(parsed):
+            return True
+    return False
+
+
+def taint_text(taint: ObjView) -> str:
+    """Return a taint as `windlass taint` takes it."""
+    value = f"={taint['value']}" if taint.get("value") else ""
+    return f"{taint['key']}{value}:{taint['effect']}"
 
 
 def pool_patch(node: ObjView, pool: ObjView) -> Obj:

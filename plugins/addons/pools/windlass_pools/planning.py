@@ -15,6 +15,7 @@ from typing import NamedTuple, Self
 from windlass import Obj, ObjView
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo, Simulation
 from windlass_pools.demand import Key, Work
+from windlass_pools.mismatches import Mismatch, Prospect
 
 MAX_PLACEMENTS = 600
 """A plan blocks the manager's event loop. Work beyond this number is planned when earlier work has started."""
@@ -34,15 +35,18 @@ class Offer:
 
     `empty` has the machines that should equal a new one, with the number of further pods that each takes while only
     DaemonSets use it. `misfits` has the work that has not fitted on such a machine, with its name.
+    `differences` has, by such a name, in what the machine falls short of the spec.
     """
 
     pool: str
     expected_node: Callable[[str], Obj]
     starting: int
     room: int
+    maximum: int
     closed: Wait
     empty: Mapping[str, int] = field(default_factory=dict)
     misfits: Mapping[str, str] = field(default_factory=dict)
+    differences: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -60,11 +64,15 @@ class Plan:
 class Planner:
     """One plan. Use it as a context manager, at whose end the scheduler is as it was."""
 
-    def __init__(self, simulation: Simulation, offers: Sequence[Offer], daemons: Sequence[ObjView]) -> None:
+    def __init__(
+        self, simulation: Simulation, offers: Sequence[Offer], daemons: Sequence[ObjView], nodes: Sequence[ObjView]
+    ) -> None:
         self.plan = Plan()
         self._simulation = simulation
         self._offers = offers
         self._daemons = [pod for pod in map(self._read, daemons) if pod]
+        self._nodes = nodes
+        self._prospects: dict[str, Prospect] = {}
         self._trials = ExitStack()
         self._added: dict[str, Offer] = {}
         self._numbers = count()
@@ -111,11 +119,23 @@ class Planner:
                     self._record(work, nodes)
                     return True
             self._added = added_before
-            self._failed[shape] = nodes
+            self._failed[shape] = self._explain(pods, nodes)
         wait = self._failed.get(shape)
         if wait:
             self.plan.waits.setdefault(work.uid, wait)
         return False
+
+    def _explain(self, pods: Sequence[PodInfo], wait: Wait | None) -> Wait | None:
+        """Return why a gang was not placed. `wait` is the obstacle of a pool that suits it."""
+        if wait and wait.reason != "PoolFull":
+            return wait
+        mismatch = Mismatch(pods[0].obj, list(self._prospects.values()), self._nodes)
+        if wait:
+            is_hopeless = mismatch.most_pods() < len(pods)
+            return wait._replace(reason="PoolTooSmall") if is_hopeless else wait
+        lacks = mismatch.describe()
+        reason = "NoPoolFits" if mismatch.needs_pool else "NoPoolHelps"
+        return Wait(is_expected=False, reason=reason, message=f"fits no pool: {lacks}") if lacks else None
 
     def _waiting_pods(self, work: Work) -> list[PodInfo]:
         """Return the pods without those that the scheduler has just placed, or that are another scheduler's."""
@@ -165,15 +185,21 @@ class Planner:
         misfit = unused or offer.misfits.get(work.uid)
         if misfit:
             message = f"fits the spec of pool {offer.pool}, but not its empty machine {misfit}"
+            if offer.differences.get(misfit):
+                message += f": {offer.differences[misfit]}"
             return Wait(is_expected=False, reason="MachineDiffers", message=message)
         return offer.closed if self._count(offer) >= offer.starting + offer.room else None
 
     def _add_node(self, offer: Offer) -> str:
         name = f"{offer.pool}.expected-{next(self._numbers)}"
-        self._simulation.add_node(offer.expected_node(name))
+        node = offer.expected_node(name)
+        self._simulation.add_node(node)
+        daemons = []
         for daemon in self._daemons:
             if not daemon.obj["spec"].get("nodeName") and name in self._simulation.nodes_for(daemon):
                 self._simulation.add(Placement(self._copy(daemon), name))
+                daemons.append(daemon.obj)
+        self._prospects[offer.pool] = Prospect(offer.pool, offer.maximum, node, daemons)
         return name
 
     def _record(self, work: Work, nodes: Sequence[str]) -> None:

@@ -1,6 +1,7 @@
 """The plugin `windlass-pools`. Every process loads this module, so it imports the others when they are used."""
 
 from collections.abc import Sequence
+from functools import partial
 from pkgutil import resolve_name
 from typing import Any, ClassVar
 
@@ -18,6 +19,10 @@ class _Hooks:
     relay: ClassVar[Any] = None
 
 
+def _registrations(relay: Any) -> list[provider.ProviderRegistration]:
+    return [registration for result in relay.register_machine_providers() for registration in result]
+
+
 @hookimpl
 def add_hooks(pluginmanager: Any) -> None:
     """Declare `register_machine_providers`."""
@@ -28,16 +33,14 @@ def add_hooks(pluginmanager: Any) -> None:
 @hookimpl
 def register_kinds() -> Sequence[Any]:
     """Register MachinePool."""
-    return [resolve_name("windlass_pools.schemas:KIND")]
+    return [resolve_name("windlass_pools.schemas:define_kind")(partial(_registrations, _Hooks.relay))]
 
 
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
     """Register the controller."""
     relay = _Hooks.relay
-
-    def registrations() -> list[provider.ProviderRegistration]:
-        return [registration for result in relay.register_machine_providers() for registration in result]
+    registrations = partial(_registrations, relay)
 
     def build(context: Any) -> Any:
         owners = resolve_name("windlass_pools.owners:find_owners")(relay.register_machine_providers)

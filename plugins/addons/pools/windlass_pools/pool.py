@@ -25,8 +25,8 @@ from windlass.objects import is_being_deleted, labels_of, set_condition
 from windlass_cluster.join_tokens import create_join_token, delete_join_token
 from windlass_pools import nodes
 from windlass_pools.caches import Caches
-from windlass_pools.calls import ProviderCalls, listed_names
-from windlass_pools.emptying import UNCORDONED, empty_machine
+from windlass_pools.calls import UNUSABLE, ProviderCalls, listed_names
+from windlass_pools.emptying import UNCORDONED, Drained, empty_machine
 from windlass_pools.first_boot import new_machine
 from windlass_pools.machines import Phase, is_own, new_name, shape_of, token_identifier
 from windlass_pools.names import POOL_LABEL
@@ -68,7 +68,7 @@ class Pool:
         self._listed: Operation[frozenset[str]] | None = None
         """The last call of `list` that has ended."""
         self._creations: dict[str, Operation[None]] = {}
-        self._drains: dict[str, Operation[str]] = {}
+        self._drains: dict[str, Operation[Drained]] = {}
         self._deletions: dict[str, Operation[None]] = {}
         self._provider: Obj = self.spec["provider"]
 
@@ -248,11 +248,16 @@ class Pool:
         drain = self._drains.get(name)
         if drain is None or drain.ended is None:
             return
-        obstacle = drain.error or drain.result or self._last_obstacle(machine)
+        drained = drain.result or Drained()
+        obstacle = drain.error or drained.obstacle or self._last_obstacle(machine)
         if not obstacle:
             machine["phase"] = Phase.DELETING.value
             self._event("Normal", "DeletingMachine", f"deleting {name}: {machine.get('message', '')}")
             return
+        was_empty = not (drain.error or drained.obstacle)
+        arrivals = self._caches.contents(name).arrivals() if was_empty else drained.arrivals
+        if arrivals:  # another drain would evict them too, and end in the same way
+            machine["pinnedBy"] = list(arrivals)
         if not machine.pop("wasCordoned", False):
             with suppress(NotFoundError):
                 await self._client.patch(NODES, name, {"spec": {"unschedulable": None}})
@@ -270,8 +275,9 @@ class Pool:
 
     def why_unreachable(self, machine: Obj) -> str:
         """Return why the provider could not delete a machine that runs, or ''. Its entry would be lost."""
-        is_unlisted = machine["name"] not in self._listed_names()
-        return UNLISTED if is_unlisted and nodes.is_ready(self._node(machine)) else ""
+        if machine["name"] in self._listed_names() or not nodes.is_ready(self._node(machine)):
+            return ""
+        return UNLISTED if self._is_absent(machine) else "the pool waits for the provider's list"
 
     async def _advance_deleting(self, machine: Obj) -> None:
         deletion = self._deletions.get(machine["name"])
@@ -378,12 +384,13 @@ class Pool:
         self._event("Warning", reason, message)
 
     def _forget_failures(self) -> None:
-        for key in ("failures", "failureTime", "failure"):
+        for key in ("failures", "failureTime", "failure", "isFailurePast"):
             self.record.status.pop(key, None)
 
     def _error(self) -> str:
         if self._listed and self._listed.error:
-            return f"its machines cannot be listed: {self._listed.error}"
+            error = self._listed.error
+            return error if error.startswith(UNUSABLE) else f"its machines cannot be listed: {error}"
         for machine in self.machines:
             name = machine["name"]
             deletion = self._deletions.get(name)

@@ -9,12 +9,14 @@ from windlass.objects import cpu_millis, int_value, is_extended
 from windlass_pools import nodes
 from windlass_pools.caches import Caches
 from windlass_pools.holds import has_ended, is_daemon
-from windlass_pools.machines import Phase, shape_of
+from windlass_pools.machines import IDLE, Phase, shape_of
+from windlass_pools.mismatches import difference
 from windlass_pools.planning import Offer, Plan, Planner, Wait
 from windlass_pools.pool import Pool
 
 MISFIT_SECONDS = 3600.0
 """How long work gets no machine of a pool after it has not fitted on an empty one."""
+MAX_MISFITS = 200
 
 
 class Scaling:
@@ -24,8 +26,6 @@ class Scaling:
         self.pool = pool
         self._caches = caches
         self._clock = clock
-        self._misfits: dict[tuple[str, str], tuple[str, float]] = {}
-        """By the pool's shape and the work's UID, the machine and the time."""
 
     def size(self) -> tuple[int, int, int, str]:
         """Return the key by which smaller machines are preferred, and those without devices."""
@@ -38,28 +38,53 @@ class Scaling:
     def offer(self) -> Offer:
         """Return what the pool can add for waiting work."""
         pool = self.pool
-        shape = shape_of(pool.spec)
-        oldest = self._clock.monotonic() - MISFIT_SECONDS
-        self._misfits = {key: found for key, found in self._misfits.items() if key[0] == shape and found[1] > oldest}
+        empty = self._empty_machines(shape_of(pool.spec))
+        misfits = self._misfits()
+        differences = {name: self._difference(name) for name in empty}
+        differences |= {misfit["machine"]: misfit.get("difference", "") for misfit in misfits}
         sample = nodes.sample_for(pool.record.pool, self._caches.nodes.list())
         return Offer(
             pool=pool.name,
             expected_node=partial(nodes.expected_node, pool=pool.record.pool, sample=sample),
             starting=len(pool.starting()),
             room=pool.room,
+            maximum=pool.maximum,
             closed=self._why_closed(),
-            empty=self._empty_machines(shape),
-            misfits={uid: name for (_, uid), (name, _) in self._misfits.items()},
+            empty=empty,
+            misfits={misfit["work"]: misfit["machine"] for misfit in misfits},
+            differences=differences,
         )
 
     async def grow(self, plan: Plan) -> None:
         """Start the machines of the plan, or those that the minimum lacks. Raises ApiError."""
         pool = self.pool
-        for (name, uid), machine in plan.misfits.items():
-            if name == pool.name:
-                self._misfits[shape_of(pool.spec), uid] = machine, self._clock.monotonic()
+        self._record_misfits(plan)
         lacking = pool.spec["minimum"] - len(pool.starting()) - len(pool.in_phase(Phase.RUNNING))
-        await pool.create(max(plan.new[pool.name], lacking))
+        wanted = max(plan.new[pool.name], lacking)
+        is_trying = wanted > 0 or pool.is_backing_off or bool(pool.starting())
+        pool.record.status["isFailurePast"] = "failure" in pool.record.status and not is_trying
+        await pool.create(wanted)
+
+    def _misfits(self) -> list[Obj]:
+        """Return the stored misfits that still apply."""
+        shape = shape_of(self.pool.spec)
+        stored = self.pool.record.status.get("misfits") or ()
+        return [one for one in stored if one["shape"] == shape and self.pool.age(one["time"]) < MISFIT_SECONDS]
+
+    def _record_misfits(self, plan: Plan) -> None:
+        """Keep the plan's misfits in the status, so that the next manager does not pay for the same machine again."""
+        misfits = self._misfits()
+        known = {misfit["work"] for misfit in misfits}
+        for (name, uid), machine in plan.misfits.items():
+            if name == self.pool.name and uid not in known and len(misfits) < MAX_MISFITS:
+                misfit = {"work": uid, "machine": machine, "difference": self._difference(machine)}
+                misfit |= {"shape": shape_of(self.pool.spec), "time": rfc3339(self._clock.now())}
+                misfits.append({key: value for key, value in misfit.items() if value})
+        self.pool.record.status["misfits"] = misfits
+
+    def _difference(self, name: str) -> str:
+        node = self._caches.nodes.get("", name)
+        return difference(node, self.pool.spec) if node else ""
 
     def _why_closed(self) -> Wait:
         """Tenants read this, so it leaves out the provider's errors."""
@@ -104,19 +129,19 @@ class Scaling:
             contents = self._caches.contents(name)
             pods = contents.workload()
             reason = "the pool is paused" if pool.spec.get("paused") else contents.hold()
-            reason = reason or pool.why_unreachable(machine)
+            reason = reason or contents.pinned(machine.get("pinnedBy", ())) or pool.why_unreachable(machine)
             if not reason and surplus <= 0:
                 reason = self._why_needed(machine, pods, spare, planner)
             if reason or name in used:
                 machine.pop("idleSince", None)
-            machine["message"] = reason or "it is idle"
+            machine["message"] = reason or IDLE
             if reason:
                 continue
             machine.setdefault("idleSince", rfc3339(self._clock.now()))
             # One machine's pods at a time, because the next plan must see where they have gone.
             is_turn = not pods or (may_evict and not evicts)
             if (surplus > 0 or self._is_due(machine)) and is_turn and pool.may_retire(name):
-                pool.retire(machine, "the pool has too many machines" if surplus > 0 else "it is idle")
+                pool.retire(machine, "the pool has too many machines" if surplus > 0 else IDLE)
                 evicts = evicts or bool(pods)
             surplus -= 1
             spare -= self._is_ready(machine)

@@ -1,7 +1,7 @@
 """The kind MachinePool."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from windlass import Obj
 from windlass.kinds import (
@@ -30,6 +30,8 @@ from windlass.kinds import (
 from windlass.objects import compare_quantities, find_condition, is_extended, validate_qualified_name
 from windlass_pools.machines import Phase
 from windlass_pools.names import POOL_LABEL, POOLS
+from windlass_pools.provider import ProviderRegistration
+from windlass_pools.reports import differences, kept_above_maximum
 
 MAX_NAME_LENGTH = 40
 MAX_MACHINES = 500
@@ -89,6 +91,17 @@ class MachineStatus(ObjectSchema):
     has_token = Bool("Whether its join token may still exist.")
     is_create_over = Bool("Whether the provider's `create` is known to have ended.")
     was_cordoned = Bool("Whether its Node was cordoned before the pool began to drain it.")
+    pinned_by = ListOf("The pods that have come to it during a drain.", Str("A UID."))
+
+
+class Misfit(ObjectSchema):
+    """Work that fits the spec, but did not fit on an empty machine. For an hour, it gets no other."""
+
+    work = Str("The UID of the pod or the Job.", required=True)
+    machine = Str("The machine's name.", required=True)
+    difference = Str("In what the machine fell short of the spec.")
+    shape = Str("A hash of that spec.", required=True)
+    time = Time("When this was found.", required=True)
 
 
 class PoolStatus(ObjectSchema):
@@ -101,6 +114,8 @@ class PoolStatus(ObjectSchema):
     failure = Str("Why the last machine has failed to start.")
     failures = Int("How many attempts in a row have failed.")
     failure_time = Time("When the last one failed.")
+    is_failure_past = Bool("Whether the pause after that failure is over, and no machine is wanted now.")
+    misfits = ListOf("The work for which a real machine was less than the spec promises.", Misfit)
     conditions = ListOf("`DeletionBlocked` says what a deleted pool waits for.", Condition)
     secret_name = Str("The Secret that has the pool's finalizer.")
     is_empty = Bool("Whether the pool is deleted and its last machine is gone.")
@@ -117,12 +132,17 @@ def _count(pool: Obj, *phases: Phase) -> int:
     return sum(machine["phase"] in phases for machine in (pool.get("status") or {}).get("machines") or ())
 
 
-def _state(pool: Obj) -> str:
+def state_of(pool: Obj) -> str:
+    """Return the column STATUS."""
     status = pool.get("status") or {}
     blocked = find_condition(status.get("conditions"), "DeletionBlocked")
     if blocked:
         return f"Deleting: {blocked.get('message')}"
-    return "Paused" if pool["spec"].get("paused") else str(status.get("error") or status.get("failure") or "OK")
+    if pool["spec"].get("paused"):
+        return "Paused"
+    failure = "" if status.get("isFailurePast") else status.get("failure")
+    surplus = [f"Above its maximum: {line}" for line in kept_above_maximum(pool)]
+    return str(next(filter(None, [status.get("error"), failure, *surplus, *differences(pool)]), "OK"))
 
 
 class PoolStrategy(Strategy):
@@ -137,8 +157,24 @@ class PoolStrategy(Strategy):
         Column("Running", lambda pool, _: _count(pool, Phase.RUNNING), "integer"),
         Column("Leaving", lambda pool, _: _count(pool, Phase.DRAINING, Phase.DELETING), "integer"),
         AGE,
-        Column("Status", lambda pool, _: _state(pool)),
+        Column("Status", lambda pool, _: state_of(pool)),
     )
+
+    def __init__(self, registrations: Callable[[], Sequence[ProviderRegistration]]) -> None:
+        self._registrations = registrations
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn of an unknown provider. That is no error, because its plugin may be installed later."""
+        name = obj["spec"]["provider"]["name"]
+        installed = sorted(registration.name for registration in self._registrations())
+        if name in installed:
+            return []
+        names = ", ".join(installed) or "none"
+        return [f'spec.provider.name: no provider is named "{name}"; the installed ones are: {names}']
+
+    def warnings_on_update(self, new: Obj, old: Obj) -> list[str]:  # noqa: ARG002
+        """Return none. The provider's name cannot change, and the status has its error by now."""
+        return []
 
     def check_name(self, name: str) -> list[str]:
         """Return why a name is invalid. It begins each machine's host name."""
@@ -212,4 +248,6 @@ def _pair_mistakes(path: str, key: str, value: str) -> Iterator[FieldError]:
         )
 
 
-KIND = KindDefinition.of(POOLS, MachinePool, strategy=PoolStrategy(), subresources=("status",))
+def define_kind(registrations: Callable[[], Sequence[ProviderRegistration]]) -> KindDefinition:
+    """Return the kind. `registrations` returns the installed providers."""
+    return KindDefinition.of(POOLS, MachinePool, strategy=PoolStrategy(registrations), subresources=("status",))

@@ -199,10 +199,13 @@ def out_of_time(code: int = 0) -> Outcome:
     return Outcome(code or TIMED_OUT, "was stopped at its time limit; raise --time")
 
 
-def _awaited_machine(obj: Obj) -> str:
-    """Return what an autoscaler reports about a Job or a pod that has no node, or ''."""
+def _with_awaited_machine(obj: Obj, reason: str) -> str:
+    """Put what an autoscaler reports about a Job or a pod before `reason`. A machine that starts replaces it."""
     condition = find_condition(_conditions(obj), "NodeExpected")
-    return f"it {condition.get('message', '')}" if condition else ""
+    if not condition:
+        return reason
+    awaited = f"it {condition.get('message', '')}"
+    return awaited if condition.get("status") == "True" or not reason else f"{awaited}; {reason}"
 
 
 def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
@@ -211,7 +214,7 @@ def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
     if job["spec"].get("suspend"):
         return "its Job is suspended"
     if admission.get("status") == "False":
-        return _awaited_machine(job) or str(admission.get("message", ""))
+        return _with_awaited_machine(job, str(admission.get("message", "")))
     for pod in pods:
         if has_ended(pod) or is_being_deleted(pod):
             continue
@@ -219,7 +222,7 @@ def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
         waiting = _container_state(pod).get("waiting") or {}
         if scheduling.get("status") == "False":
             message = str(scheduling.get("message") or scheduling.get("reason", ""))
-            return _awaited_machine(pod) or message.partition(" preemption: ")[0]
+            return _with_awaited_machine(pod, message.partition(" preemption: ")[0])
         if waiting.get("message") or waiting.get("reason", STARTING[0]) not in STARTING:
             return f"{waiting.get('reason')}: {waiting.get('message', '')}".removesuffix(": ")
     return ""

@@ -11,6 +11,7 @@ from windlass_pools import NewMachine
 from windlass_pools.machines import new_name
 from windlass_pools.names import POOLS
 from windlass_pools.record import Record
+from windlass_pools.schemas import state_of
 
 
 def reasons(cluster):
@@ -48,6 +49,24 @@ def test_failures_back_off_also_under_a_new_leader_until_the_pool_changes(pooled
     pooled.cloud.errors.clear()
     pooled.apply(pool_manifest(minimum=3, maximum=8))
     assert len(pooled.cloud.machines) == 3
+
+
+def test_a_failure_is_no_problem_once_no_work_waits(pooled):
+    pooled.cloud.errors["create"] = RuntimeError("quota exceeded")
+    cluster = pooled.start(pool_manifest(), requesting("web"))
+    assert state_of(cluster.get(POOLS, "cpu")).endswith("quota exceeded")
+    cluster.delete("pods", "web")
+    cluster.advance(20)
+    assert (state_of(cluster.get(POOLS, "cpu")), pooled.problems()) == ("OK", {})
+
+
+def test_a_list_that_has_failed_is_not_said_to_lack_a_machine(pooled):
+    cluster = pooled.start(pool_manifest(minimum=1))
+    pooled.boot()
+    pooled.cloud.errors["list"] = OSError("down")
+    pooled.change_leader()
+    cluster.advance(10)
+    assert [machine["message"] for machine in pooled.status()["machines"]] == ["the pool waits for the provider's list"]
 
 
 def test_a_create_that_fails_after_its_effect_leaks_nothing(pooled):
@@ -128,9 +147,16 @@ def test_a_deleted_pool_stays_while_its_provider_fails(pooled, method):
 )
 def test_a_pool_that_has_never_worked_says_why_and_can_be_deleted(pooled, provider, error):
     cluster = pooled.start(pool_manifest(minimum=1, provider=provider))
-    assert pooled.status()["error"].endswith(error)
+    assert pooled.status()["error"] == f"spec.provider cannot be used: {error}"
     cluster.delete(POOLS, "cpu")
     assert cluster.list(POOLS) == []
+
+
+@pytest.mark.parametrize(("name", "is_warned"), [("ec3", True), ("memory", False)])
+def test_an_unknown_provider_is_a_warning_at_creation(pooled, name, is_warned):
+    path = f"/apis/{POOLS.api_version}/machinepools"
+    response = pooled.start().run(lambda client: client.raw("POST", path, body=pool_manifest(provider={"name": name})))
+    assert ("the installed ones are: memory" in response.headers.get("warning", "")) == is_warned
 
 
 def test_machines_of_others_in_the_list_are_never_deleted(pooled):

@@ -5,6 +5,8 @@ import pytest
 from tests.support.machine_pools import pool_manifest, requesting, workload
 from windlass.errors import ForbiddenError, InvalidError
 from windlass_pools.names import POOL_LABEL, POOLS
+from windlass_pools.schemas import state_of
+from windlass_run.states import waiting_reason
 
 pytestmark = pytest.mark.filterwarnings("ignore::windlass.testing.cluster.PluginEffectWarning")
 GPU = "nvidia.com/gpu"
@@ -111,10 +113,10 @@ def test_a_queued_gang_gets_all_its_machines(pooled):
 
 @pytest.mark.parametrize("metadata", [QUEUED, {"annotations": {"windlass.dev/gang": "true"}}], ids=["queued", "plain"])
 def test_a_gang_above_the_maximum_gets_no_machine(pooled, metadata):
-    pooled.start(pool_manifest(), queue())
+    pooled.start(pool_manifest(), queue(), nodes=1, cpu="1")
     pooled.apply(workload("Job", "gang", metadata=metadata, parallelism=4, completions=4), seconds=8)
     assert pooled.cloud.machines == {}
-    assert "PoolFull" in problems(pooled)
+    assert problems(pooled) == {"PoolTooSmall": "error"}
 
 
 def test_queued_work_gets_no_machines_beyond_the_queues_limit(pooled):
@@ -136,15 +138,73 @@ def test_why_reports_a_machine_that_starts_and_a_pool_that_is_full(pooled):
     pooled.apply(requesting("first"), seconds=10)
     assert problems(pooled) == {"MachineStarting": "warning"}
     pooled.apply(requesting("second"), seconds=10)
-    assert problems(pooled) == {"MachineStarting": "warning", "PoolFull": "warning", "InsufficientResources": "error"}
+    assert problems(pooled) == {"MachineStarting": "warning", "PoolFull": "error"}
 
 
 def test_an_overstated_size_costs_one_machine_once(pooled):
     cluster = pooled.start(pool_manifest(), requesting("web"))
     pooled.boot(cpu="2")
     cluster.advance(90)
+    pooled.change_leader()
+    cluster.advance(10)
     assert len(pooled.cloud.called("create")) == 1
     assert (pooled.cloud.machines, pooled.wait_of("web")) == ({}, "MachineDiffers")
+
+
+def test_the_difference_from_the_spec_is_named_until_the_spec_is_corrected(pooled):
+    cluster = pooled.start(pool_manifest(), requesting("web"))
+    (name,) = pooled.boot(cpu="2")
+    cluster.advance(10)
+    assert problems(pooled) == {"MachineDiffers": "error", "SpecDiffers": "warning"}
+    assert pooled.problems()["MachineDiffers"]["cause"].endswith(f"{name}: it has cpu 2 instead of 4.")
+    assert state_of(cluster.get(POOLS, "cpu")) == f"{name} differs from the spec: it has cpu 2 instead of 4"
+    pooled.apply(pool_manifest(resources={"cpu": "2", "memory": "8Gi"}))
+    assert state_of(cluster.get(POOLS, "cpu")) == "OK"
+
+
+def gpu_pool(effect):
+    taint = {"key": GPU, "value": "present", "effect": effect}
+    return pool_manifest("gpu", resources={"cpu": "4", "memory": "8Gi", GPU: "2"}, taints=[taint])
+
+
+@pytest.mark.parametrize("metadata", [QUEUED, {}], ids=["queued", "plain"])
+def test_why_and_run_name_the_taint_that_keeps_work_from_a_pool(pooled, metadata):
+    cluster = pooled.start(gpu_pool("NoSchedule"), queue(), nodes=1)
+    pooled.apply(workload("Job", "train", "1", pod={"more": {GPU: "1"}}, metadata=metadata), seconds=10)
+    expected = f"fits no pool: a machine of pool gpu has the untolerated taint {GPU}=present:NoSchedule"
+    assert problems(pooled) == {"NoPoolFits": "error"}
+    assert expected in pooled.problems()["NoPoolFits"]["cause"]
+    assert waiting_reason(cluster.get("jobs", "train"), cluster.list("pods")).startswith(f"it {expected}; ")
+
+
+def test_a_preferred_taint_needs_no_toleration(pooled):
+    pooled.start(gpu_pool("PreferNoSchedule"), requesting("train", "1", {GPU: "1"}))
+    (name,) = pooled.boot(devices={GPU: 2})
+    assert pooled.cluster.get("pods", "train")["spec"]["nodeName"] == name
+
+
+@pytest.mark.parametrize(
+    ("cpu", "more", "shortage"),
+    [
+        ("3500m", {}, "cpu 3.4 after its DaemonSets, but a pod requests 3.5"),
+        ("1", {"ephemeral-storage": "20Gi"}, "ephemeral-storage 10Gi, but a pod requests 20Gi"),
+    ],
+)
+def test_why_names_what_the_selected_pool_lacks(pooled, cpu, more, shortage):
+    pooled.start(pool_manifest(labels={"p": "a"}), workload("DaemonSet", "logs", "600m"), nodes=1)
+    pooled.apply(requesting("fat", cpu, more, nodeSelector={"p": "a"}), seconds=10)
+    (problem,) = pooled.problems().values()
+    assert problem["cause"] == f"The pod fits no pool: a machine of pool cpu has {shortage}."
+    assert problem["graceSeconds"] == 30  # as for the problem that it replaces
+
+
+def test_work_that_needs_no_pool_keeps_its_advice(pooled):
+    pooled.start(pool_manifest(), gpu_pool("NoSchedule"), nodes=1)
+    pooled.apply(requesting("typo", "500"), requesting("lost", nodeSelector={"zone": "b"}), seconds=10)
+    assert problems(pooled) == {"InsufficientResources": "error", "NoMatchingNode": "error"}
+    assert pooled.wait_of("lost") is None
+    last = pooled.problems()["InsufficientResources"]["evidence"][-1]
+    assert last == "The pod fits no pool: a machine of pool cpu has cpu 4, but a pod requests 500."
 
 
 def test_a_paused_pool_creates_nothing(pooled):

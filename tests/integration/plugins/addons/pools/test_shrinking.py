@@ -8,6 +8,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.errors import NotFoundError
 from windlass_cluster.volumes import describe_abandoned
 from windlass_pools.names import KEEP_ANNOTATION, POOLS
+from windlass_pools.schemas import state_of
 
 GONE_SECONDS = 50
 """The idle time, a drain, and the next list."""
@@ -30,6 +31,10 @@ def uncordon(cluster, name="node1"):
 def message(pooled):
     (machine,) = pooled.status()["machines"]
     return machine["message"]
+
+
+def pod_names(cluster):
+    return [pod["metadata"]["name"] for pod in cluster.list("pods")]
 
 
 def advance_until(pooled, phases):
@@ -142,6 +147,33 @@ def test_a_lower_maximum_drains_pods_that_fit_nowhere(served):
     served.cluster.patch(POOLS, "cpu", {"spec": {"maximum": 0}})
     served.cluster.advance(25)
     assert served.cloud.machines == {}
+
+
+def test_a_pod_that_tolerates_a_cordon_is_not_evicted_and_is_reported(pooled):
+    tolerant = workload("Deployment", "web", pod={"tolerations": [{"operator": "Exists"}]})
+    cluster = pooled.start(pool_manifest(), tolerant)
+    (name,) = pooled.boot()
+    before = pod_names(cluster)
+    cluster.patch(POOLS, "cpu", {"spec": {"maximum": 0}})
+    cluster.advance(20)
+    assert pod_names(cluster) == before
+    (line,) = pooled.problems()["AboveMaximum"]["evidence"]
+    assert line.startswith(f"{name} stays, because pod default/{before[0]} tolerates the taint")
+    assert state_of(cluster.get(POOLS, "cpu")) == f"Above its maximum: {line}"
+
+
+def test_a_pod_that_returns_during_a_drain_is_evicted_only_once(pooled):
+    cluster = pooled.start(pool_manifest(minimum=1))
+    (name,) = pooled.boot()
+    pooled.apply(workload("Deployment", "web", pod={"nodeName": name}))
+    cluster.patch(POOLS, "cpu", {"spec": {"minimum": 0, "maximum": 0}})
+    cluster.advance(20)
+    replaced = pod_names(cluster)
+    cluster.advance(100)
+    assert pod_names(cluster) == replaced
+    assert message(pooled).startswith(f"pod default/{replaced[0]} was put on it during a drain")
+    cluster.delete("deployments", "web")
+    advance_until(pooled, [])
 
 
 def test_a_deleted_pool_waits_for_data_and_keeps_its_credentials(pooled):

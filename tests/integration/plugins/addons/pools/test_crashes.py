@@ -149,7 +149,7 @@ def test_no_machine_leaks(pooled, seed, monkeypatch):
     killer = Killer(pooled, seed)
     live(pooled, seed, killer)
     cloud = pooled.cloud
-    assert killer.kills
+    assert killer.kills or pooled.has_rival  # the rival may have taken every step
     assert cloud.machines == {}
     assert cloud.most <= MAXIMUM
     assert len(set(cloud.called("create"))) == len(cloud.called("create"))

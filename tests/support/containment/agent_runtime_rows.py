@@ -24,6 +24,7 @@ async def default_runtime_stats(cell):
     async with running_agent(cell.directory) as node:
         node.runtime.container_stats = misbehaving(cell)
         node.start(load_driver(cell, register_runtimes, node.runtime))
+        node.agent.maintenance.stats.containers()  # they are sampled only after a read
         await expect_named(cell, node)
         await node.expect_working()
 

@@ -6,6 +6,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
 
 API_KEY = "powerdns-api-key"
+APEX = "example.test."
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -55,7 +56,8 @@ def run_powerdns():
     """Yield the server. It has `url` and `rrsets`, and responds with the status `failure` while that is set."""
     with HTTPServer(("127.0.0.1", 0), _Handler) as server:
         server.url = f"http://127.0.0.1:{server.server_port}"
-        server.rrsets = {}
+        servers = [{"content": "ns1.example.test.", "disabled": False}]
+        server.rrsets = {(APEX, "NS"): {"name": APEX, "type": "NS", "ttl": 300, "records": servers}}
         server.failure = 0
         server.seen_headers = []
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()

@@ -44,6 +44,8 @@ class ProviderConformance:
 
     domain = "example.test"
     """The zone of the fixture `provider`."""
+    delegated_name = ""
+    """A name that has NS records, for a service that hides those of the zone itself."""
 
     @pytest.fixture
     def editor(self, provider: DnsProvider) -> Iterator[_Editor]:
@@ -132,3 +134,8 @@ class ProviderConformance:
         record = Record(self.domain, "TXT", uuid.uuid4().hex)
         editor.add(record)
         assert record in editor.read(self.domain)
+
+    def test_name_servers_are_listed(self, provider: DnsProvider) -> None:
+        """Without them, the extension would publish hosts below a delegation, where no resolver finds them."""
+        name = self.delegated_name or self.domain
+        assert "NS" in {record.type for record in provider.list_records(name)}

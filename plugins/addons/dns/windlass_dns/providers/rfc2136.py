@@ -44,7 +44,8 @@ class Rfc2136:
         records = self._find_delegation(name)
         if records:
             return records
-        for record_type in TYPES:
+        types = (*TYPES, "NS") if name == self._zone.domain else TYPES
+        for record_type in types:
             records += [Record(name, record_type, _value_of(rdata)) for rdata in self._query(name, record_type) or ()]
             if records and record_type == "CNAME":
                 break

@@ -23,7 +23,7 @@ from windlass_cluster.resolving.platforms import OLDEST_GLIBC, Platform
 from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
 from windlass_cluster.rollouts.machine.wheels import download
-from windlass_cluster.rollouts.model import SETTLE_SECONDS, Change, File, Plugin, Rollout, RolloutError, files_of
+from windlass_cluster.rollouts.model import LEFT, SETTLE_SECONDS, Change, File, Plugin, Rollout, RolloutError, files_of
 from windlass_cluster.rollouts.plugins import effects, removal, transfer
 from windlass_cluster.rollouts.plugins.overview import OPT_IN
 from windlass_cluster.rollouts.plugins.planning import Choices, Planner, build_for, is_for, later_machines
@@ -264,5 +264,7 @@ def _roll_out(
             for warning in effects.find_local_copies(plugin, machines):
                 output.warn(warning)
     for machine in finished.machines:
-        if machine.state in SKIPPED:
+        if machine.message == LEFT:
+            output.report(f"{machine.name} was skipped ({LEFT})")
+        elif machine.state in SKIPPED:
             output.warn(f"not changed on {describe_progress(machine)}")

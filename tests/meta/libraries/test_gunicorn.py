@@ -13,7 +13,8 @@ from gunicorn.config import Config
 from gunicorn.workers.base import Worker
 from gunicorn.workers.workertmp import WorkerTmp
 
-from windlass.apiserver.arbiter_log import START_FAILED, WORKER_EXITED, ArbiterLogger
+from windlass.apiserver.arbiter_log import WORKER_EXITED, ArbiterLogger
+from windlass.apiserver.options import START_FAILED
 from windlass.apiserver.server import DeferredWorker
 
 

@@ -5,7 +5,7 @@ from importlib import metadata
 
 import pytest
 
-from windlass.apiserver import worker
+from windlass.apiserver import running
 from windlass.apiserver.options import ServerOptions
 from windlass.errors import PluginError
 from windlass.plugin.loading.manager import GROUP, PluginManager
@@ -35,11 +35,11 @@ def test_the_api_server_does_not_start(tmp_path, monkeypatch, hook):
     (tmp_path / "windlass.toml").write_text('[plugins]\nrequired = ["policy"]\n')
     Identities(tmp_path).issue(6443)
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(worker, "PluginManager", WithPolicy)
-    monkeypatch.setattr(worker, "configure_logging", lambda _level: None)
+    monkeypatch.setattr(running, "PluginManager", WithPolicy)
+    monkeypatch.setattr(running, "configure_logging", lambda _level: None)
     options = ServerOptions(tmp_path, "memory://", ("127.0.0.1:6443",), config=tmp_path / "windlass.toml")
     try:
         with pytest.raises(PluginError, match=f"policy.*{hook} raised ValueError: no policy file"):
-            worker.build_server(options)
+            running.build_server(options)
     finally:
         sys.modules.pop("failing_policy", None)

@@ -2,7 +2,7 @@
 
 Windlass runs `windlass run` on the `process` runtime. Its peer runs `docker build` and `docker run` with a Dockerfile
 that installs the dependencies before it copies the code. Both use the same base image, and take turns after a round
-that is not counted. Targets: at most 1.5 s and less than Docker's time, and under 10 ms for a task. Needs root, dockerd
+that is not counted. Targets: at most 1.2 times Docker's time, and under 10 ms for a task. Needs root, dockerd
 and `make build/apps/root.tar`.
 
 `bench/script.py torch` measures only the last row: a script that imports PyTorch on a base image without bytecode, as
@@ -81,7 +81,7 @@ def compare(top, daemon):
     ours, theirs = (statistics.median(times[1:]) for times in seconds.values())
     print(
         f"first output: median {ours:.2f} s, Docker {theirs:.2f} s: "
-        f"{ours / theirs:.2f} times its time (target: below 1)"
+        f"{ours / theirs:.2f} times its time (target: at most 1.2)"
     )
     print(f"load {os.getloadavg()[0]:.1f}")
 

@@ -6,7 +6,6 @@ from tests.support.machine_pools import pool_manifest, requesting, workload
 from windlass.errors import ForbiddenError, InvalidError
 from windlass_pools.names import POOL_LABEL, POOLS
 from windlass_pools.schemas import state_of
-from windlass_run.states import waiting_reason
 
 pytestmark = pytest.mark.filterwarnings("ignore::windlass.testing.cluster.PluginEffectWarning")
 GPU = "nvidia.com/gpu"
@@ -169,6 +168,8 @@ def gpu_pool(effect):
 
 @pytest.mark.parametrize("metadata", [QUEUED, {}], ids=["queued", "plain"])
 def test_why_and_run_name_the_taint_that_keeps_work_from_a_pool(pooled, metadata):
+    from windlass_run.states import waiting_reason
+
     cluster = pooled.start(gpu_pool("NoSchedule"), queue(), nodes=1)
     pooled.apply(workload("Job", "train", "1", pod={"more": {GPU: "1"}}, metadata=metadata), seconds=10)
     expected = f"fits no pool: a machine of pool gpu has the untolerated taint {GPU}=present:NoSchedule"

@@ -27,8 +27,11 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import Records
 from windlass_runtime.linux import cgroups
 
-BOUNDS = {"process": (260, 315), "single": (170, 215)}
-"""For each of `orchestrators.SIDES`, the most MB when idle, and with or after the pods. They guard today's figures."""
+BOUNDS = {"process": (260, 315), "single": (150, 190)}
+"""For each of `orchestrators.SIDES`, the most MB when idle, and with or after the pods.
+
+Those of `process` guard today's figures, and those of `single` are targets.
+"""
 LIMIT_MB = {"process": 400, "single": 256}
 CONTAINERS_MB = 20
 """The part of the limit that is left for the guestbook's containers, which have cgroups of their own."""

@@ -36,8 +36,8 @@ class Killer:
         self.kills = 0
         self.is_pool_deleted = False
         self._pooled = pooled
-        self._counts_deletion = seed >= 50
-        self._first = seed // 2 % (STEPS_OF_DELETION if self._counts_deletion else STEPS_OF_WORK)
+        self.counts_deletion = seed >= 50
+        self._first = seed // 2 % (STEPS_OF_DELETION if self.counts_deletion else STEPS_OF_WORK)
         self._is_after = seed % 2
         self._random = random.Random(seed)
         pooled.wrap_client = self._wrap
@@ -45,7 +45,7 @@ class Killer:
 
     def _moment(self):
         """Return None to let a step pass, or else whether to kill after it."""
-        if self._counts_deletion and not self.is_pool_deleted:
+        if self.counts_deletion and not self.is_pool_deleted:
             return None
         self.steps += 1
         if self.kills >= MAX_KILLS:
@@ -128,7 +128,8 @@ def live(pooled, seed, killer):
     """Run the pods. Then delete the pool with its Secret, and at last the volume."""
     choice = random.Random(seed)
     pooled.cloud.list_delay = choice.choice([0, 5])
-    pooled.has_rival = choice.random() < 0.25
+    # A rival could take all of the deletion's few steps, and leave none at which to kill.
+    pooled.has_rival = choice.random() < 0.25 and not killer.counts_deletion
     pool = pool_manifest(maximum=MAXIMUM, idleSeconds=5, joinTimeoutSeconds=20, provider={"secretName": "cloud"})
     cluster = pooled.start(SECRET, pool, controllers=["pools", "serviceaccount"])
     with_data = run_pods(pooled, choice)
@@ -149,7 +150,7 @@ def test_no_machine_leaks(pooled, seed, monkeypatch):
     killer = Killer(pooled, seed)
     live(pooled, seed, killer)
     cloud = pooled.cloud
-    assert killer.kills or pooled.has_rival  # the rival may have taken every step
+    assert killer.kills
     assert cloud.machines == {}
     assert cloud.most <= MAXIMUM
     assert len(set(cloud.called("create"))) == len(cloud.called("create"))

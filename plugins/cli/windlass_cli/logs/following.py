@@ -17,16 +17,18 @@ import click
 
 from windlass import ApiError, NotFoundError, Obj
 from windlass.apis.resources import PODS
-from windlass.cli.toolkit.streams import read_stream, whole_lines
+from windlass.cli.toolkit.streams import read_stream
 from windlass.client import Client
 from windlass.errors import BadRequestError
-from windlass_cli.logs.history import missing_from, open_recorded, warn
+from windlass_cli.logs.history import missing_from, open_recorded, stamped_lines, warn
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Query, Run, Source, can_restart, has_restart_rules, latest_run, timestamp_of
 
 RETRY_SECONDS = 0.5
 SILENCE_SECONDS = 1.0
 """How long the lines of earlier runs wait for the first line of a stream, which shows where the gap ends."""
+MAX_BREAKS = 5
+"""How often the log of a run that has ended may break off at the same line. It is then taken to be damaged."""
 DENIED = (401, 403)
 
 
@@ -43,6 +45,12 @@ class _Position:
     can_restart: bool = False
     has_unchecked_gap: bool = False
     """Whether nothing could show what came before the last stream."""
+    finished_run: int | None = None
+    """The last run whose stream has ended without an error."""
+    is_cut: bool = False
+    """Whether a read has failed, and nothing has supplied its remaining lines since."""
+    breaks: int = 0
+    """How many streams of a run that has ended have broken off since the last new line."""
     warnings: set[str] = field(default_factory=set)
 
     @property
@@ -66,7 +74,7 @@ class Follower:
 
     def __init__(self, client: Client, query: Query, printer: Printer) -> None:
         self.is_complete = True
-        """False once a run was reported as missing."""
+        """False once lines were reported as missing."""
         self._client = client
         self._query = query
         self._printer = printer
@@ -143,21 +151,39 @@ class Follower:
                 position.run = run
             except ApiError as error:
                 self._warn(source.label, error)
+                position.is_cut = position.finished_run != run.number
+                if position.breaks >= MAX_BREAKS:
+                    position.breaks = 0
+                    position.run = run
             if self._unread_run(source, position) == run:
                 await asyncio.sleep(RETRY_SECONDS)
+        if position.is_cut:
+            self.is_complete = False
+            _warn_once(source, position, "the last lines may be missing: the rest of the log could not be read")
         position.is_being_read = False
 
     async def _read(self, source: Source, position: _Position, run: Run) -> None:
         limits = self._query.params if run.number == position.limited_run else {}
         params = _params(source, position, {"follow": "true", **limits})
         async with read_stream(self._client, source.path, params) as chunks:
-            batches = whole_lines(chunks)
-            first = await self._first_lines(source, position, run, batches) if position.can_restart else []
-            printed = position.timestamp
-            self._print(source, position, first, printed)
-            async for lines in batches:
-                self._print(source, position, lines, printed)
+            try:
+                await self._print_stream(source, position, run, stamped_lines(chunks))
+            except ApiError:
+                if run.has_ended:
+                    position.breaks += 1
+                raise
         position.run = run
+        position.finished_run = run.number
+        position.is_cut = False
+
+    async def _print_stream(
+        self, source: Source, position: _Position, run: Run, batches: AsyncIterator[list[bytes]]
+    ) -> None:
+        first = await self._first_lines(source, position, run, batches) if position.can_restart else []
+        printed = position.timestamp
+        self._print(source, position, first, printed)
+        async for lines in batches:
+            self._print(source, position, lines, printed)
 
     async def _first_lines(
         self, source: Source, position: _Position, run: Run, batches: AsyncIterator[list[bytes]]
@@ -208,7 +234,9 @@ class Follower:
     async def _read_removed(self, source: Source, position: _Position, run: Run) -> None:
         is_unread = position.run is None or position.run.number < run.number
         is_copied = await self._copy_recorded(source, position, run, b"")
-        if is_unread and not is_copied and run.number != position.limited_run:
+        if is_copied:
+            position.is_cut = False
+        elif is_unread and run.number != position.limited_run:
             self._report_lost(source, position, run.number)
 
     async def _copy_recorded(self, source: Source, position: _Position, run: Run, until: bytes) -> bool:
@@ -229,7 +257,7 @@ class Follower:
     ) -> bool:
         """Print the unread lines before a timestamp, and return whether the log ends before it."""
         printed = position.timestamp
-        async for lines in whole_lines(chunks):
+        async for lines in stamped_lines(chunks):
             if until:
                 wanted = list(takewhile(lambda line: timestamp_of(line) < until, lines))
             else:  # a running container may still complete its last line
@@ -244,6 +272,7 @@ class Follower:
             timestamp = timestamp_of(line)
             if timestamp > printed:
                 position.timestamp = max(position.timestamp, timestamp)
+                position.breaks = 0
                 self._printer.print_stamped(source, line)
         self._printer.flush()
 

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 import click
 import orjson
 
-from windlass import ApiError, NotFoundError, Obj
-from windlass.cli.toolkit.streams import checked_stream, read_stream
+from windlass import ApiError, NotFoundError, Obj, UnavailableError
+from windlass.cli.toolkit.streams import checked_stream, read_stream, whole_lines
 from windlass.client import Client, HttpRequest, HttpStream
 from windlass.clock import parse_rfc3339
 from windlass.commands import Scope
@@ -17,11 +17,25 @@ from windlass_cli.logs.sources import Source
 PATH = "/history.windlass.dev/v1/pods"
 MAX_PODS = 10_000
 """The server's limit."""
+READ_FAILED = b"failed to read the log: "
+"""Begins the line with which a node ends a log that it cannot read. Up to 0.5.0, the response then looks complete."""
 
 
 def warn(text: str) -> None:
     """Report a part of the logs that is missing."""
     click.echo(f"warning: {text}", err=True)
+
+
+async def stamped_lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
+    """Yield the lines of a log with timestamps. The node's error line has none, and raises UnavailableError."""
+    async for lines in whole_lines(chunks):
+        if not lines[-1].startswith(READ_FAILED):
+            yield lines
+            continue
+        failure = lines.pop()
+        if lines:
+            yield lines
+        raise UnavailableError(failure.decode(errors="replace").strip())
 
 
 def read_records(scope: Scope, filters: Mapping[str, str], params: Mapping[str, str]) -> list[Obj] | None:

@@ -11,7 +11,7 @@ from windlass.cli.toolkit.command import report
 from windlass.cli.toolkit.streams import whole_lines
 from windlass.client import Client
 from windlass.commands import Scope
-from windlass_cli.logs.history import open_log, warn
+from windlass_cli.logs.history import open_log, stamped_lines, warn
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Source, timestamp_of
 
@@ -64,7 +64,7 @@ def _download_all(scope: Scope, file: IO[bytes], extents: Extents, params: Mappi
     async def download(client: Client, source: Source) -> bool:
         try:
             async with open_log(client, source, {**params, "timestamps": "true"}) as chunks:
-                async for lines in whole_lines(chunks):
+                async for lines in stamped_lines(chunks):
                     start = file.tell()
                     extents[source].append((start, start + file.write(b"".join(lines))))
         except ApiError as error:

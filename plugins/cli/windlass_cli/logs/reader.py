@@ -47,14 +47,16 @@ class LogReader:
         sources = [source for pod in pods for source in self._query().written(pod)]
         return print_merged(self.scope, sources, self.params, self._printer)
 
-    async def follow(self, client: Client, pods: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> None:
+    async def follow(self, client: Client, pods: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> bool:
         """Print lines as they are written, until `finished` returns. `params` apply only to `pods`, not to later ones.
 
-        It continues after the lines that `print` has printed.
+        It continues after the lines that `print` has printed. Report missing lines, and return whether there are none.
         """
         from windlass_cli.logs.following import Follower  # noqa: PLC0415 - imports asyncio
 
-        await Follower(client, self._query(), self._printer).run(pods, finished)
+        follower = Follower(client, self._query(), self._printer)
+        await follower.run(pods, finished)
+        return follower.is_complete
 
     def _query(self) -> Query:
         return Query(self.scope.namespace, self.selector, "", "", False, self.params, self.prefixes)

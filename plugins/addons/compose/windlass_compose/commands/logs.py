@@ -72,9 +72,12 @@ class Logs:
                 prefixes[key] = f"{label:{width}}  | " if self._has_prefix else ""
         return prefixes
 
-    async def follow(self, client: Client, earlier: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> None:
-        """Print lines as they are written, until `finished` returns. The `params` apply to the pods in `earlier`."""
-        await self.reader.follow(client, earlier, finished)
+    async def follow(self, client: Client, earlier: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> bool:
+        """Print lines as they are written, until `finished` returns. The `params` apply to the pods in `earlier`.
+
+        Return whether all lines could be read.
+        """
+        return await self.reader.follow(client, earlier, finished)
 
 
 def _recorded(logs: Logs, services: Sequence[Service], keys: set[str], *, wants_all: bool) -> dict[str, list[Obj]]:
@@ -162,6 +165,6 @@ def logs_command(target: Target, /, names: Sequence[str], tail: str, since: dict
     if recorded or not given["follow"]:
         is_complete = logs.reader.print(logs.pods)
     if given["follow"]:
-        target.scope.run_light(lambda client: logs.follow(client, logs.pods, finished))
+        is_complete &= target.scope.run_light(lambda client: logs.follow(client, logs.pods, finished))
     if not is_complete:
         sys.exit(1)

@@ -29,6 +29,10 @@ def pod(state, restarts=0, **fields):
     return pod_manifest("web", uid="1", status=status, **fields)
 
 
+DELETED = pod("running")
+"""In a response, this deletes the pod."""
+
+
 class Server:
     """Responds to each log request with the next list of chunks. An exception cuts the stream; a pod replaces the pod."""
 
@@ -41,11 +45,12 @@ class Server:
         self.events, self.exhausted = asyncio.Queue(), asyncio.Event()
 
     async def list(self, *_, **__):
-        return {"metadata": {"resourceVersion": "1"}, "items": [self.pod]}
+        return {"metadata": {"resourceVersion": "1"}, "items": [] if self.pod is DELETED else [self.pod]}
 
     async def watch(self, *_, **__):
         while True:
-            yield SimpleNamespace(type="MODIFIED", object=await self.events.get())
+            changed = await self.events.get()
+            yield SimpleNamespace(type="DELETED" if changed is DELETED else "MODIFIED", object=changed)
             self.events.task_done()
 
     @asynccontextmanager
@@ -149,6 +154,58 @@ async def test_run_that_cannot_be_read_is_reported(follow, restarts, streams, pr
     server = Server(pod("terminated", restarts), *streams, previous=previous)
     assert b"end of run 1 may be missing" in (await follow(server, known=False)).err
     assert not server.is_complete
+
+
+FAILED = b"failed to read the log: Docker has died\n"
+LOST = UnavailableError("lost")
+EXITED = pod("terminated", restartPolicy="Never")
+
+
+def ending(server):
+    """Let the command finish when the pod is deleted or has exited, although the last stream fails."""
+
+    async def finish():
+        server.exhausted.set()
+
+    server.responses[-1].insert(-1, finish)
+    return server
+
+
+@pytest.mark.parametrize("end", [[LOST], []], ids=["aborted", "earlier agent"])
+async def test_the_nodes_error_line_is_a_warning_and_the_log_is_resumed(follow, end):
+    server = Server(pod("running"), [A + FAILED, *end], [A, B, EXITED], [B])
+    warning = b"warning: pod/web/main: failed to read the log: Docker has died; retrying\n"
+    assert await follow(server, known=False) == (b"a\nb\n", warning)
+    assert server.is_complete
+
+
+@pytest.mark.parametrize(
+    "responses",
+    [[[A, DELETED, LOST]], [[A, EXITED, LOST], [NotFoundError("removed")]]],
+    ids=["pod deleted", "container removed"],
+)
+async def test_a_cut_log_that_cannot_be_resumed_is_reported(follow, responses):
+    server = ending(Server(pod("running", restartPolicy="Never"), *map(list, responses)))
+    assert b"the last lines may be missing" in (await follow(server, known=False)).err
+    assert not server.is_complete
+
+
+@pytest.mark.parametrize("responses", [[[DELETED, A]], [[A], [DELETED, LOST]]], ids=["at once", "during a second read"])
+async def test_a_pod_that_is_deleted_after_its_log_has_ended_is_complete(follow, responses):
+    server = ending(Server(pod("running"), *map(list, responses)))
+    assert (await follow(server, known=False)).out == b"a\n"
+    assert server.is_complete
+
+
+async def test_a_damaged_log_is_not_retried_for_ever(follow):
+    server = ending(Server(EXITED, *([A, FAILED] for _ in range(following.MAX_BREAKS))))
+    assert (await follow(server, known=False)).out == b"a\n"
+    assert not server.is_complete
+
+
+def test_the_nodes_error_line_is_not_merged(capsys):
+    assert not merged(Paths({"pods/x": [A + FAILED]}), x=True)
+    assert capsys.readouterr() == ("a\n", "windlass: pod/x/main: failed to read the log: Docker has died\n")
 
 
 async def test_denial_is_not_retried(follow):

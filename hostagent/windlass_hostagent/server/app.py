@@ -11,6 +11,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
+from windlass.serving.links import StreamAbortedError
 from windlass.serving.slow_readers import allow_pauses
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.imported_images import ImportedImages
@@ -122,7 +123,7 @@ class ContainerLogs:
             raise falcon.HTTPInternalServerError(description=str(error)) from error
         lines = self._runtime.container_logs(chosen.id, follow=options.follow, since=options.since, tail=options.tail)
         resp.content_type = "text/plain; charset=utf-8"
-        resp.stream = _with_error_line(stream(lines, options), aborts=not options.follow)
+        resp.stream = _with_error_line(stream(lines, options))
 
     async def _find(self, namespace: str, pod: str, container: str, *, previous: bool) -> ContainerStatus:
         """Return the attempt that the status shows as `state`, or with `previous` as `lastState`."""
@@ -146,11 +147,10 @@ class ContainerLogs:
         return chosen
 
 
-async def _with_error_line(chunks: AsyncIterator[bytes], *, aborts: bool) -> AsyncIterator[bytes]:
+async def _with_error_line(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     """Append an error line if the runtime fails mid-stream, when it is too late for an HTTP error.
 
-    With `aborts`, the response stays incomplete, so that the client fails. One that follows the log would retry for
-    ever.
+    The response then stays incomplete, so that the client fails.
     """
     yield b""  # sends the headers: the API server would time out while it follows a container that prints nothing
     try:
@@ -158,8 +158,7 @@ async def _with_error_line(chunks: AsyncIterator[bytes], *, aborts: bool) -> Asy
             yield chunk
     except RuntimeDriverError as error:
         yield f"failed to read the log: {error}\n".encode()
-        if aborts:
-            raise
+        raise StreamAbortedError(str(error)) from error
 
 
 async def _on_error(

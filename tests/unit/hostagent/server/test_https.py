@@ -16,7 +16,7 @@ from yarl import URL
 
 from windlass.clock import SystemClock
 from windlass.errors import RuntimeDriverError, UnauthorizedError
-from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
+from windlass.plugin.interfaces.runtime import ContainerConfig, LogLine, SandboxConfig
 from windlass.serving.listener import bind
 from windlass_hostagent.node.maintenance import no_volumes
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
@@ -170,6 +170,17 @@ async def test_previous_without_one_is_400(server, pki):
     status, body = await ask(server, pki, "apiserver", "/containerLogs/default/web/main?previous=true")
     assert status == 400
     assert "previous terminated container" in body
+
+
+@pytest.mark.parametrize("query", ["", "?follow=true"])
+async def test_a_log_that_the_runtime_cuts_stays_incomplete(server, pki, runtime, monkeypatch, query):
+    async def container_logs(*_, **__):
+        yield LogLine("", "stdout", b"one\n")
+        raise RuntimeDriverError("the daemon has died")
+
+    monkeypatch.setattr(runtime, "container_logs", container_logs)
+    with pytest.raises(aiohttp.ClientPayloadError):
+        await ask(server, pki, "apiserver", f"/containerLogs/default/web/main{query}")
 
 
 async def test_the_status_selects_the_attempt(server, pki, pods, runtime):

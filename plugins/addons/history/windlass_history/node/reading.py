@@ -100,7 +100,7 @@ class Reader:
             yield from ((run, line) for line in self._joined(list(chunks)) if line[0] >= self._since)
 
     def blocks(self) -> Iterator[bytes]:
-        """Yield the response's body."""
+        """Yield the response's body. Raises OSError after an error line, so that the response stays incomplete."""
         options = self._options
         block = bytearray()
         skipped = max(0, sum(1 for _ in self._lines()) - options.tail) if options.tail >= 0 else 0
@@ -123,6 +123,8 @@ class Reader:
                         return
         except OSError as error:  # too late for an HTTP error
             block += f"failed to read the log: {error}\n".encode()
+            yield bytes(block[:left])
+            raise
         yield bytes(block[:left])
 
 

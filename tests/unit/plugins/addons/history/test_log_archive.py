@@ -310,7 +310,10 @@ def test_options_select_whole_lines_of_all_runs(box):
     assert box.missing(current=["c0", "c1"], problem="no room")[1].endswith("no room")
     box.archive.rows("UPDATE chunks SET data = x'00' WHERE run = ?", box.run()["id"])
     assert box.read(tail=1) == box.read(since=start + 7) == "three\n"
-    assert box.read().startswith("failed to read the log: ")
+    blocks = Reader(box.archive, "u", "main", LogOptions()).blocks()
+    assert next(blocks).startswith(b"failed to read the log: ")
+    with pytest.raises(OSError, match="damaged"):
+        next(blocks)
 
 
 def test_timestamps_of_docker_and_containerd_get_one_width(box):

@@ -337,7 +337,7 @@ class ContainerStream(Protocol):
         ...
 
     async def wait(self) -> int:
-        """Return the exit code, after the output has ended."""
+        """Return the exit code, after the output has ended. Raises RuntimeDriverError if the output was cut off."""
         ...
 
     async def close(self) -> None:
@@ -430,7 +430,7 @@ class RuntimeDriver(Protocol):
     ) -> AsyncIterator[LogLine]:
         """Yield a container's output; with `follow`, until it exits.
 
-        `since` is in Unix seconds. `tail=-1` means all.
+        `since` is in Unix seconds. `tail=-1` means all. Raises RuntimeDriverError if the output is cut off.
         """
         ...
 

@@ -131,8 +131,7 @@ class AttachStream(_Stream):
 
         Raises RuntimeDriverError if the output was cut.
         """
-        if not self._result:
-            raise RuntimeDriverError("the connection to the runtime was lost")
+        exit_code(self._result)  # raises unless the runtime has reported success
         with suppress(TimeoutError):
             await asyncio.wait_for(self._inventory.wait_exit(self._container_id), DETACHED_SECONDS)
         return next(

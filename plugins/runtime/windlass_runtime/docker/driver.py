@@ -10,6 +10,7 @@ import os
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 from weakref import WeakValueDictionary
@@ -39,7 +40,7 @@ from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate
 from windlass_runtime.docker.container_files import read_archive
-from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, NotFound
+from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, UNAVAILABLE, DockerApiError, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
@@ -73,6 +74,8 @@ KILL_WAIT_SECONDS = 10.0
 GRACE_LABEL = "io.kubernetes.pod.terminationGracePeriod"
 DETACHED_SECONDS = 2.0
 """If a container still runs this long after its streams have ended, the client has only detached."""
+OOM_GROUP_SECONDS = 15.0
+"""Longer than the time between two samples, so that `status` restores `memory.oom.group` only if there are none."""
 EVENTS = {"start": "started", "die": "stopped", "destroy": "removed", "oom": "oom"}
 log = get_logger(__name__)
 
@@ -91,7 +94,9 @@ class DockerDriver(NamedVolumes):
         self._inventory = Inventory(engine, place.node_name)
         self._processes = Processes(engine)
         self._stats = StatsReader(engine, clock)
+        self._clock = clock
         self._oom_groups = OomGroups()
+        self._oom_groups_at = clock.monotonic()
         self._scratch = Scratch(engine, place.node_name)
         self._users = Users(engine, self._scratch)
         self._gateways = Gateways(engine, place)
@@ -106,6 +111,8 @@ class DockerDriver(NamedVolumes):
         self._limits = DockerLimits({}, Slices())
         self._slots = Slots(CONCURRENT_STARTS, START_HOLD_SECONDS)
         self._prepared = False
+        self._disconnections = 0
+        """How often the daemon's event stream has ended or failed, as it does when the daemon stops."""
 
     async def start(self) -> None:
         """Connect, and build the sandbox image if it is missing."""
@@ -167,11 +174,14 @@ class DockerDriver(NamedVolumes):
         await self._engine.close()
 
     async def status(self) -> RuntimeStatus:
-        """Ping the daemon.
+        """Ping the daemon, and restore `memory.oom.group` if nothing samples the containers.
 
         The version is cached from the start, because each query makes the daemon run two programs.
         """
         await self._engine.request("HEAD", "/_ping")
+        is_due = self._clock.monotonic() - self._oom_groups_at >= OOM_GROUP_SECONDS
+        if is_due and self._info.get("CgroupDriver") == "systemd" and self._inventory.live:
+            await self._restore_oom_groups(await self._inventory.containers())
         return RuntimeStatus(
             ready=self._prepared, name="docker", version=self._version, image_filesystem=self._image_dir
         )
@@ -417,6 +427,8 @@ class DockerDriver(NamedVolumes):
         async with aclosing(source.lines(follow=follow, since=since, tail=tail)) as lines:
             async for line in lines:
                 yield line
+        if follow and signals.is_alive(attrs):
+            raise RuntimeDriverError("Docker ended the log although the container still runs", reason=UNAVAILABLE)
 
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int = 16_384
@@ -454,13 +466,19 @@ class DockerDriver(NamedVolumes):
             attrs["State"].get("Running") or (early and attrs["State"].get("Status") == "created")
         ):
             raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="ContainerNotRunning")
-        return await self._processes.attach(
-            container_id, attrs["Config"], stdin=stdin, exit_code=lambda: self._exit_code(container_id)
-        )
+        exit_code = partial(self._exit_code, container_id, self._disconnections)
+        return await self._processes.attach(container_id, attrs["Config"], stdin=stdin, exit_code=exit_code)
 
-    async def _exit_code(self, container_id: str) -> int:
-        """Return an attached container's exit code: 0 if only the connection has closed, and 137 if it was removed."""
-        if not await self._inventory.wait_exit(container_id, DETACHED_SECONDS):
+    async def _exit_code(self, container_id: str, disconnections: int) -> int:
+        """Return an attached container's exit code: 0 if the client has only detached, and 137 if it was removed.
+
+        The connection closes in the same way when the daemon dies, and a new daemon may respond by now. So this raises
+        RuntimeDriverError if there have been more `disconnections` than before the attach.
+        """
+        has_exited = await self._inventory.wait_exit(container_id, DETACHED_SECONDS)
+        if self._disconnections != disconnections:
+            raise RuntimeDriverError("the connection to Docker was lost", reason=UNAVAILABLE)
+        if not has_exited:
             return 0
         attrs = await self._inventory.inspect(container_id)
         return int(attrs["State"].get("ExitCode") or 0) if attrs else 137
@@ -468,9 +486,13 @@ class DockerDriver(NamedVolumes):
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Measure every running container, and restore its `memory.oom.group`."""
         containers = await self._inventory.containers()
+        await self._restore_oom_groups(containers)
+        return await self._stats.read(containers)
+
+    async def _restore_oom_groups(self, containers: Sequence[Mapping[str, Any]]) -> None:
+        self._oom_groups_at = self._clock.monotonic()
         if self._info.get("CgroupVersion") == "2":
             await asyncio.to_thread(self._oom_groups.apply, containers)
-        return await self._stats.read(containers)
 
     async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:
         """Pull from the image's registry."""
@@ -520,6 +542,11 @@ class DockerDriver(NamedVolumes):
                         self._inventory.set_live(live=True)
                     elif event := self._event(message):
                         yield event
+        except RuntimeDriverError:
+            self._disconnections += 1
+            raise
+        else:
+            self._disconnections += 1
         finally:
             self._inventory.set_live(live=False)
 

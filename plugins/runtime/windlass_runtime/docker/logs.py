@@ -26,6 +26,8 @@ from windlass_runtime.log_lines import MAX_LINE_BYTES, LineJoiner
 HEADER = 8
 OVERLAP_SECONDS = 1.0
 """The entries of stdout and stderr are not strictly in order, so a repeated read begins earlier than the last one."""
+READ_FAILED = b"Error grabbing logs: "
+"""Docker reports a log that it cannot read as a last entry that has no timestamp, and ends the response normally."""
 _STREAMS = {1: "stdout", 2: "stderr"}
 
 
@@ -114,14 +116,14 @@ class ContainerLog:
             source = self._all_entries() if is_whole else self._entries(params | {"follow": str(int(is_following))})
             async with aclosing(source) as batches:
                 async for entries in batches:
-                    if is_following and self._inode() != inode:
+                    if is_following and self._was_rotated(inode):
                         break
                     for line in joiner.feed(entries):
                         if line.stream not in known or line.timestamp > known[line.stream]:
                             known.pop(line.stream, None)
                             latest[line.stream] = line.timestamp
                             yield line
-            if not follow or (is_following and self._inode() == inode):
+            if not follow or (is_following and not self._was_rotated(inode)):
                 break
             is_following = not is_following
             if last := max(latest.values(), default=""):
@@ -129,6 +131,10 @@ class ContainerLog:
                 params = {"tail": "all", "since": f"{resumed:.9f}"}
         for line in joiner.flush():
             yield line
+
+    def _was_rotated(self, inode: int) -> bool:
+        """Return whether another file has become the log. Docker still sends all of a removed container's log."""
+        return self._inode() != inode and Path(self._file).parent.exists()
 
     def _inode(self) -> int:
         with suppress(OSError):
@@ -156,6 +162,10 @@ class ContainerLog:
         chunks = self._engine.stream(self._path, {"stdout": "1", "stderr": "1", "timestamps": "1", **params})
         async with aclosing(chunks):
             async for chunk in chunks:
-                yield [parse_line(*entry) for entry in parser.feed(chunk)]
+                entries = [parse_line(*entry) for entry in parser.feed(chunk)]
+                if entries and not entries[-1].timestamp and entries[-1].content.startswith(READ_FAILED):
+                    yield entries[:-1]
+                    raise RuntimeDriverError(entries[-1].content.decode(errors="replace").strip())
+                yield entries
         if isinstance(parser, TerminalParser) and parser.rest():
             yield [parse_line("stdout", parser.rest())]

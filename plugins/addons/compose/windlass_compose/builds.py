@@ -6,7 +6,6 @@ import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,9 +14,8 @@ from windlass.errors import ApiError, NotFoundError, WindlassError
 from windlass_compose.facts.inspection import Inspection
 from windlass_compose.image_names import builders, built_names, canonical, name_of
 from windlass_compose.loading import ComposeError, Project
-from windlass_compose.locking import Postpone, Work
 from windlass_compose.naming.catalog import LATEST, Catalog, Stored
-from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image, free_name, remove_tag, restoring_tags
+from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image, remove_tag, restoring_tags
 from windlass_compose.translation.placement import required_labels
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
@@ -50,14 +48,13 @@ async def build_images(  # noqa: PLR0913 - most by keyword
     skipped: Mapping[str, str] | None = None,
     inspections: dict[str, Inspection] | None = None,
     adopted: Collection[str] = (),
-    postpone: Postpone | None = None,
 ) -> dict[str, str]:
     """Build the services that have `build`, and return a reference by digest for each service that runs such an image.
 
     Without `push`, the references are the same, but nothing in the cluster changes and `client` may be None. Nothing is
     pushed unless all builds succeed. `skipped` has references that take the place of builds. `inspections` receives
     what each built image declares, by its reference. The services in `adopted` get the image that Docker already has.
-    `postpone` takes the work that the apply need not wait for. Raises ComposeError and ApiError.
+    Raises ComposeError and ApiError.
     """
     model = project.model
     services = model["services"]
@@ -82,33 +79,25 @@ async def build_images(  # noqa: PLR0913 - most by keyword
                 pushed = await push_image(client, namespace, image_name(name), image, tag=LATEST, create_namespace=True)
                 report(f"service {name}: pushed {pushed.reference}, sent {pushed.sent_bytes / 1e6:.2f} MB")
                 stored = Stored(namespace, image_name(name), image.digest)
-                image_names = built_names(model, name)[:1] if name in adopted else built_names(model, name)
-                await _record_names(client, stored, image_names)
-                # Docker has already tagged an image that it built itself.
-                if node and name not in adopted and not needs_docker(services[name]["build"]):
-                    for tag in image_names:
-                        work = partial(add_tag, node=node, image=stored, name=tag, report=report)
-                        await _tag_now_or_later(client, tag, work, postpone)
+                if name in adopted:
+                    await _record_names(client, stored, built_names(model, name)[:1], "", report)
+                else:
+                    # Docker has already tagged an image that it built itself.
+                    node_to_tag = "" if needs_docker(services[name]["build"]) else node
+                    await _record_names(client, stored, built_names(model, name), node_to_tag, report)
     return {name: references[builder] for name, builder in builders(model).items()}
 
 
-async def _record_names(client: Client, image: Stored, names: Iterable[str]) -> None:
-    """Name a pushed image in the cluster."""
+async def _record_names(
+    client: Client, image: Stored, names: Iterable[str], node: str, report: Callable[[str], None]
+) -> None:
+    """Name a pushed image in the cluster, and in the Docker of `node` if there is one."""
     catalog = await Catalog.read(client, image.namespace)
     for name in names:
         await catalog.assign(name, image, image.repository)
         await catalog.share(name, image)
-
-
-async def _tag_now_or_later(client: Client, name: str, tag: Work, postpone: Postpone | None) -> None:
-    """Tag an image after the apply if possible, so that the node imports it while it starts the pod.
-
-    Meanwhile Docker must have no older build of that name, or an `up` after an interrupted one would return to it.
-    """
-    if postpone and free_name(name):
-        postpone(tag)
-    else:
-        await tag(client)
+        if node:
+            await add_tag(client, node, image, name, report)
 
 
 async def copy_image(

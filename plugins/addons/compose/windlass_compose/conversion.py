@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from windlass import Obj
 from windlass.client.manifests import ApplySet, apply_manifests
@@ -47,9 +46,6 @@ from windlass_compose.translation.takeover.containers import as_if_stopped, way_
 from windlass_compose.translation.warnings import record_warnings
 from windlass_compose.uploads import NOT_UPLOADED, upload
 
-if TYPE_CHECKING:
-    from windlass_compose.locking import Postpone
-
 UNBUILT_IMAGE = "unbuilt"
 NEEDS_IMAGES = "building needs the add-on windlass-images, which is not installed; install it, or use `image` instead"
 
@@ -63,7 +59,6 @@ async def convert(request: FormatRequest) -> Conversion:
 
     model = converter.project.model
     lock = lock_of_command(request.namespace or namespace_of(model), model["name"], request.report)
-    converter = replace(converter, postpone=lock.postpone)
     return await request.cleanup.enter_context(lock).convert(request.client, converter.convert)
 
 
@@ -82,7 +77,6 @@ class Converter:
 
     The services in `adopted` are not built: they get the image that Docker Compose has built.
     `wants_spares` is for `apply`, whose files may be removed afterwards, unlike those of Compose's commands.
-    `postpone` takes work for after the apply.
     """
 
     project: Project
@@ -90,7 +84,6 @@ class Converter:
     only: Collection[str] = ()
     adopted: Collection[str] = ()
     wants_spares: bool = False
-    postpone: "Postpone | None" = None
 
     async def convert(self, reused: Mapping[str, str] | None = None) -> Conversion:
         """Return the manifests. `reused` has the images of earlier builds by service. Raises WindlassError."""
@@ -296,7 +289,6 @@ class Converter:
             skipped=skipped,
             inspections=built,
             adopted=self.adopted,
-            postpone=self.postpone,
         )
 
     def _apply_set(self, conversion: Conversion) -> ApplySet:

@@ -25,8 +25,6 @@ from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.names import object_name
 
 T = TypeVar("T")
-Work = Callable[[Client], Awaitable[None]]
-Postpone = Callable[[Work], None]
 RENEW_SECONDS = 3.0
 EXPIRY_SECONDS = 15.0
 """How long the Lease of a killed command lasts. The next command measures it, because clocks differ."""
@@ -44,26 +42,13 @@ class ProjectLock:
         self._uid = ""
         self._is_denied = False
         self._is_closed = threading.Event()
-        self._postponed: list[Work] = []
 
     def __enter__(self) -> Self:
         # A command runs several event loops in turn, so no task could do this.
         threading.Thread(target=self._keep_renewing, daemon=True).start()
         return self
 
-    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        try:
-            if not isinstance(error, KeyboardInterrupt):
-                for work in self._postponed:
-                    self._scope.run_light(work)
-        finally:
-            self._release()
-
-    def postpone(self, work: Work) -> None:
-        """Have work done after the apply, while the lock is still held. Ctrl-C skips it."""
-        self._postponed.append(work)
-
-    def _release(self) -> None:
+    def __exit__(self, *_: object) -> None:
         self._is_closed.set()
         if self._uid:
             with suppress(WindlassError):  # it then expires

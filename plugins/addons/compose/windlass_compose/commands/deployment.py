@@ -4,7 +4,6 @@ import json
 import sys
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import redirect_stdout
-from dataclasses import replace
 from importlib.util import find_spec
 
 from windlass import Obj
@@ -18,7 +17,6 @@ from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter, Rehearsal
 from windlass_compose.image_names import builders, has_only_an_image, name_of
 from windlass_compose.loading import Project
-from windlass_compose.locking import Postpone
 from windlass_compose.markers import DOCKER_VOLUME, REVISION, SERVICE_LABEL, services_of
 from windlass_compose.names import object_name
 from windlass_compose.status import WORKLOADS
@@ -26,17 +24,11 @@ from windlass_compose.switches import waiting_only_for
 
 
 async def convert(
-    client: Client,
-    target: Target,
-    project: Project,
-    names: Collection[str],
-    *,
-    build: bool | None,
-    postpone: Postpone | None = None,
+    client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
 ) -> Conversion:
     """Convert a project in order to apply some services. `build=None` builds only the images that are missing."""
     converter, reused = await _choose_images(client, target, project, names, build=build)
-    return await replace(converter, postpone=postpone).convert(reused)
+    return await converter.convert(reused)
 
 
 async def prepare(

@@ -120,9 +120,7 @@ class Up:
         sources = (source for name, source in self.project.model["services"].items() if object_name(name) in members)
         return recorded is not None and set(recorded.split()) != volume_keys(sources)
 
-    async def _convert(
-        self, client: Client, lock: ProjectLock, names: Sequence[str]
-    ) -> tuple[list[Service], Conversion]:
+    async def _convert(self, client: Client, names: Sequence[str]) -> tuple[list[Service], Conversion]:
         """Return the deployed services, and the conversion that runs those again that have exited."""
         before = await asyncio.to_thread(self.target.services)
         rerun = {service.key for service in before if self.starts and service.has_exited}
@@ -132,9 +130,7 @@ class Up:
         requested = options.get("rerun", [])
         options["rerun"] = [*requested, *(name for name in names if object_name(name) in rerun)]
         try:
-            return before, await deployment.convert(
-                client, self.target, self.project, names, build=self.build, postpone=lock.postpone
-            )
+            return before, await deployment.convert(client, self.target, self.project, names, build=self.build)
         finally:
             options["rerun"] = requested
 
@@ -155,7 +151,7 @@ class Up:
 
     async def _apply(self, client: Client, lock: ProjectLock, names: Sequence[str]) -> list[Service]:
         """Return the services as they were before."""
-        before, conversion = await lock.convert(client, lambda: self._convert(client, lock, names))
+        before, conversion = await lock.convert(client, lambda: self._convert(client, names))
         objects = deployment.select_objects(
             conversion.objects, names, [service.workload for service in before if self._is_kept(service)]
         )

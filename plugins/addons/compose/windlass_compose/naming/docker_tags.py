@@ -5,7 +5,6 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
-from windlass import ApiError
 from windlass.client import Client
 from windlass_compose.facts.docker import LABEL, run_docker
 from windlass_compose.facts.inspection import inspect_images, inspecting_spec
@@ -58,27 +57,12 @@ def remove_tag(name: str, report: Callable[[str], None]) -> None:
         report(f"warning: Docker keeps the image {name}: {error}")
 
 
-def free_name(name: str) -> bool:
-    """Remove a name from Docker unless that would delete its image, and return whether the name is unused."""
-    found = find_image(name)
-    if found is None:
-        return True
-    if len(found.tags) > 1:
-        with suppress(ComposeError):
-            run_docker("image", "rm", "--", name)
-            return True
-    return False
-
-
 async def add_tag(client: Client, node: str, image: Stored, name: str, report: Callable[[str], None]) -> None:
     """Give an image of the cluster a name in Docker. The node pulls it, since `docker load` would read every layer."""
     problem = ""
     if find_image(image.name_on_nodes) is None:
         spec = inspecting_spec(image.reference, "IfNotPresent", {"nodeName": node})
-        try:
-            problem = (await inspect_images(client, image.namespace, {name: spec}, report))[name].problem
-        except ApiError as error:
-            problem = str(error)
+        problem = (await inspect_images(client, image.namespace, {name: spec}, report))[name].problem
     try:
         run_docker("image", "tag", "--", image.name_on_nodes, name)
     except ComposeError as error:

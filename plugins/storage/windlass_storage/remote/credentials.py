@@ -16,6 +16,7 @@ SCHEMES_OF_FLAGS = {
     "password_file": RCLONE_SCHEMES,
     "access_key_id": ("s3",),
     "endpoint": ("s3",),
+    "aws_environment": ("s3",),
     "key_file": ("sftp",),
     "known_hosts": ("sftp",),
     "option": ("nfs", *RCLONE_SCHEMES),
@@ -37,7 +38,7 @@ def gather(
 ) -> dict[str, str]:
     """Return the stored credentials, updated with the given ones. Raises click.UsageError.
 
-    The environment chooses the server and the region only if the class `is_new`.
+    The environment chooses the server and the region only with --aws-environment, and only if the class `is_new`.
     """
     for flag, schemes in SCHEMES_OF_FLAGS.items():
         if flags[flag] and address.scheme not in schemes:
@@ -89,13 +90,15 @@ def _add_s3_server(found: dict[str, str], flags: Mapping[str, Any], *, is_new: b
             "the class's Secret is lost, and with it the server's address; "
             "pass --endpoint URL, or `-o endpoint=` if the bucket is at Amazon"
         )
+    elif variable and is_new and not flags["aws_environment"]:
+        click.echo(f"warning: the server is Amazon's; to use ${variable}, pass --aws-environment", err=True)
     elif variable and is_new:
         _set_endpoint(found, os.environ[variable], f"${variable}")
         click.echo(f"using the endpoint {found['endpoint']} from ${variable}", err=True)
     elif variable and os.environ[variable] != found.get("endpoint"):
         click.echo(f"note: ${variable} is ignored for an existing class; --endpoint changes its server", err=True)
     region_variable = _first_set(REGION_VARIABLES)
-    if region_variable and is_new:
+    if region_variable and is_new and flags["aws_environment"]:
         found.setdefault("region", os.environ[region_variable])
 
 

@@ -40,14 +40,19 @@ class FormerCache:
         if not changed:
             return []
         being_written = self._being_written()
-        log = read_or_empty(self._daemon.directory / "log")
-        error = next((line for line in reversed(log.splitlines()) if "failed to upload" in line), "")
+        failure, failed_at = self._last_failure()
         found = []
         for content, path, _ in changed:
-            with suppress(FileNotFoundError):  # rclone has just renamed or deleted it
-                changed_at = time.monotonic() - (time.time() - content.stat().st_mtime)
-                is_waiting = os.path.realpath(content) not in being_written
-                found.append(Record(path, is_waiting=is_waiting, error=error, changed_at=changed_at))
+            try:
+                written_at = content.stat().st_mtime
+                # rclone saves its record at an open file's first change, and not at the further ones.
+                recorded_at = self._record_of(content).stat().st_mtime
+            except FileNotFoundError:  # rclone has just renamed or deleted it
+                continue
+            changed_at = time.monotonic() - (time.time() - recorded_at)
+            is_waiting = os.path.realpath(content) not in being_written
+            error = failure if written_at <= failed_at else ""  # the log still has failures that are long over
+            found.append(Record(path, is_waiting=is_waiting, error=error, changed_at=changed_at))
         return found
 
     def move_to(self, spool: Spool, *, is_exclusive: bool) -> None:
@@ -69,6 +74,18 @@ class FormerCache:
                 spool.set_aside(moved, record)
             content.unlink()
         trees.remove(str(self._directory))
+
+    def _last_failure(self) -> tuple[str, float]:
+        """Return the log's last line about a failed upload or '', and the latest time at which it was written."""
+        path = self._daemon.directory / "log"
+        for line in reversed(read_or_empty(path).splitlines()):
+            if "failed to upload" in line:
+                with suppress(FileNotFoundError):  # the volume has just been mounted again
+                    return line, path.stat().st_mtime
+        return "", 0.0
+
+    def _record_of(self, content: Path) -> Path:
+        return self._directory / "vfsMeta" / content.relative_to(self._directory / "vfs")
 
     def _changed_files(self) -> Iterator[tuple[Path, str, dict[str, Any]]]:
         """Yield each one's content, its path in the volume, and rclone's record."""

@@ -61,6 +61,10 @@ class RcloneService:
         directory = spool.aside if set_aside else ""
         return UnsentWrites(waiting, explain(error, dict(self.secret)), still_open, set_aside, directory)
 
+    def uploads_after_close(self, staging: Staging) -> bool:
+        """Return whether a volume has an `rclone mount` of 0.5, on which every file waits for a moment."""
+        return self._former_cache(staging).exists() and self._daemon(staging).is_running()
+
     def describe_unsent(self, staging: Staging) -> str:
         """Describe the writes that wait in a volume's spool, or return ''."""
         count = len(self._records(staging))

@@ -126,6 +126,11 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     help="Report a disk as filling this many percent of its size before pods are evicted. 0 turns that off.",
 )
 @click.option(
+    "--stats-on-demand",
+    is_flag=True,
+    help="Sample containers only while their usage is read. Idle pods cost less, and the first read is slower.",
+)
+@click.option(
     "--system-reserved", default="", help="Resources reserved for the operating system, such as cpu=100m,memory=200Mi."
 )
 @click.option(

@@ -120,6 +120,7 @@ class AgentConfig:
     eviction_soft_grace_period: str = ""
     eviction_max_pod_grace_period: float = 0.0
     disk_warning: float = 5.0
+    stats_on_demand: bool = False
     system_reserved: str = ""
     kube_reserved: str = ""
     image_gc_high: int = 85
@@ -379,6 +380,7 @@ def maintenance_settings(config: AgentConfig) -> MaintenanceSettings:
         shutdown=ShutdownPolicy(whole, critical),
         disk_warning_percent=config.disk_warning,
         certificate=config.tls_cert,
+        stats_on_demand=config.stats_on_demand,
     )
 
 

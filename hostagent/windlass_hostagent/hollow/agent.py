@@ -26,8 +26,6 @@ class HollowAgent(HostAgent):
         super().__init__(settings, client=client, runtime=runtime, runtime_name=SIMULATED, network=None, clock=clock)
         self.probes = ControlledProbes(self.context, self.pods.poke)
         self.pods.probes = self.probes
-        # A first reader would wait for a second sample, which never comes on a test's virtual clock.
-        self.maintenance.stats.always_samples_containers = True
         if not has_procfs():
             self.maintenance.stats.read_node = partial(sample_simulated_machine, self.context.capacity.memory_bytes)
 

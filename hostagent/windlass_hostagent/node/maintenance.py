@@ -34,6 +34,7 @@ class MaintenanceSettings:
     shutdown: ShutdownPolicy = field(default_factory=ShutdownPolicy)
     disk_warning_percent: float = 0.0
     certificate: Path | None = None
+    stats_on_demand: bool = False
 
 
 async def no_volumes() -> Mapping[str, Sequence[Obj]]:
@@ -99,8 +100,7 @@ class NodeMaintenance:
 
     def start(self, group: asyncio.TaskGroup) -> None:
         """Start the tasks in the agent's task group."""
-        if self._watchers.needs_every_sample:
-            self.stats.always_samples_containers = True
+        self.stats.is_on_demand = self._settings.stats_on_demand and not self._watchers.needs_every_sample
         group.create_task(self.stats.run(), name="stats")
         group.create_task(self._memory_kills.run(), name="memory-kills")
         group.create_task(self.images.run(), name="image-gc")

@@ -1,8 +1,9 @@
-"""Samples the machine and its volumes every few seconds, and its containers while their stats are read.
+"""Samples the machine, its volumes and its containers every few seconds, and keeps the last two samples.
 
 A sample of the containers is most of the cost of an idle pod, because it reads several files of each and walks its
-writable layer. The first reader waits for a new sample. From then on they are taken in the background, so that a
-regular reader, such as an autoscaler, never waits and gets rates over the full interval.
+writable layer. With `is_on_demand`, they are sampled only while their stats are read. The first reader then waits for a
+new sample. Later ones are taken in the background, so that a regular reader, such as an autoscaler, never waits and
+gets rates over the full interval. That is an option, because the first reader can time out, and its rates are noisier.
 """
 
 import asyncio
@@ -52,8 +53,8 @@ class StatsCollector:
     ) -> None:
         self.read_node: NodeReader = read_node
         """Samples the machine, in a thread."""
-        self.always_samples_containers = False
-        """Whether containers are also sampled without a reader."""
+        self.is_on_demand = False
+        """Whether containers are sampled only while their stats are read."""
         self._node_name = node_name
         self._data_dir = data_dir
         self._runtime = runtime
@@ -74,11 +75,11 @@ class StatsCollector:
 
     @property
     def latest(self) -> NodeSample | None:
-        """The machine's last sample, or None before the first. It has containers only while they are read."""
+        """The machine's last sample, or None before the first. On demand, it may lack the containers."""
         return self._latest
 
     def containers(self) -> Sequence[ContainerStats]:
-        """Return the containers' stats in the last sample. After a time without readers, there are none at first."""
+        """Return the containers' stats in the last sample. On demand, a first reader gets none."""
         self._read_at = self._clock.monotonic()
         return self._now.containers if self._now else ()
 
@@ -94,7 +95,7 @@ class StatsCollector:
     async def _refresh(self) -> None:
         async with self._sampling:
             now = self._clock.monotonic()
-            if not self.always_samples_containers and now - self._read_at >= READER_SECONDS:
+            if self.is_on_demand and now - self._read_at >= READER_SECONDS:
                 self._before = None
                 self._now = None
                 await self._sample_machine(())
@@ -162,14 +163,17 @@ class StatsCollector:
         return build_summary(self._node_name, now, self._before, pods, self._used)
 
     async def summary_with_rates(self) -> Obj:
-        """Return the Summary, after waiting for a second sample if there is only one. Raises as `snapshot` does."""
+        """Return the Summary. On demand, wait for a second sample if there is only one. Raises as `snapshot` does."""
+        if not self.is_on_demand:
+            return await self.summary()
         await self.snapshot()
         if self._before is None:
             await self._clock.sleep(max(0.0, self._sampled_at + MIN_RATE_SECONDS - self._clock.monotonic()))
             async with self._sampling:
                 if self._before is None:
                     await self._sample_all()
-        return await self.summary()
+        now, pods = await self.snapshot()
+        return build_summary(self._node_name, now, self._before, pods, self._used, has_window=True)
 
     def volume_usage(self) -> Mapping[str, Sequence[Obj]]:
         """Return the usage of the pods' volumes in the last sample, by pod uid."""

@@ -105,8 +105,13 @@ def build_summary(
     before: NodeSample | None,
     pods: Mapping[str, Obj],
     volumes: Mapping[str, Sequence[Obj]],
+    *,
+    has_window: bool = False,
 ) -> Obj:
-    """Build the Summary. `pods` are this node's by uid; containers of other uids are not shown."""
+    """Build the Summary. `pods` are this node's by uid; containers of other uids are not shown.
+
+    `has_window` adds the time between the samples, for a node that does not take them at the usual interval.
+    """
     earlier = {c.container_id: c for c in before.containers} if before else {}
     by_pod: dict[str, list[Obj]] = defaultdict(list)
     for container in now.containers:
@@ -117,7 +122,8 @@ def build_summary(
     if before is not None:
         seconds = now.time - before.time
         node_cpu["usageNanoCores"] = nano_cores(now.cpu_nanoseconds, before.cpu_nanoseconds, seconds)
-        node_cpu["windowSeconds"] = max(1, round(seconds))
+        if has_window:
+            node_cpu["windowSeconds"] = max(1, round(seconds))
     return {
         "node": {
             "nodeName": node_name,

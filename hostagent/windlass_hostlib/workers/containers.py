@@ -84,8 +84,8 @@ class ContainerWatching(Protocol):
     """Optional for a node worker. `windlass down` also builds it, and calls only `watch` and `before_removal`.
 
     The agent samples all containers for such a worker. One that calls `sampled_usage` at least once a minute while it
-    needs samples, or never, can set the attribute `polls_sampled_usage = True`. Containers are then sampled only while
-    it does, and its first calls may return None.
+    needs samples, or never, can set the attribute `polls_sampled_usage = True`. An agent with `stats_on_demand` then
+    samples only while it does, and its first calls may return None.
     """
 
     def watch(self, node: ContainerNode) -> bool:

@@ -1,14 +1,17 @@
-"""Containers are sampled only while their stats are read."""
+"""Containers are always sampled, or with `stats_on_demand` only while their stats are read."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStats, RuntimeStatus
 from windlass.testing.clock import FakeClock
+from windlass_hostagent import main
 from windlass_hostagent.eviction.manager import EvictionManager, EvictionPolicy
 from windlass_hostagent.eviction.thresholds import parse_thresholds
+from windlass_hostagent.node.maintenance import NodeMaintenance
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.stats.collector import READER_SECONDS, StatsCollector
 from windlass_hostagent.stats.sample import FilesystemSample, MemorySample, NodeSample
@@ -29,6 +32,7 @@ class Node:
         self.pods = [pod("small"), pod("large")]
         self.samples = 0
         self.is_down = False
+        self.walk_seconds = 0
         self.busy_since = float("inf")
         self.available = 2 * GIB
         self.claim_bytes = 1
@@ -54,6 +58,8 @@ class Node:
     async def container_stats(self):
         if self.is_down:
             raise RuntimeDriverError("down")
+        if self.walk_seconds:
+            await self.clock.sleep(self.walk_seconds)
         self.samples += 1
         now = self.clock.monotonic()
         cpu = int(max(0, now - self.busy_since) * 1e9)
@@ -80,20 +86,56 @@ class Node:
 
 
 @pytest.fixture
-async def node(tmp_path, monkeypatch):
-    """A node that has been idle for ten minutes."""
+async def node(request, tmp_path, monkeypatch):
+    """A node that has been idle for ten minutes. It samples on demand, unless the test has the decorator `by_default`."""
 
     async def at_once(work, *arguments):
         return work(*arguments)
 
     monkeypatch.setattr(asyncio, "to_thread", at_once)  # the fake clock does not wait for threads
     node = Node(tmp_path)
+    if getattr(request, "param", True):
+        node.stats.is_on_demand = True
     tasks = [asyncio.create_task(node.stats.run()), asyncio.create_task(node.evictions.run())]
     await node.clock.advance(603)
     yield node
     for task in tasks:
         task.cancel()
     await asyncio.wait(tasks)
+
+
+by_default = pytest.mark.parametrize("node", [False], indirect=True, ids=["default"])
+
+
+@by_default
+async def test_the_first_reader_does_not_wait_for_large_layers(node):
+    node.walk_seconds = 6
+    summary = await node.read()
+    assert [found["cpu"]["usageNanoCores"] for found in summary["pods"]] == [0, 0]
+
+
+@by_default
+async def test_a_late_sample_does_not_change_the_window(node):
+    node.walk_seconds = 6
+    await node.clock.advance(20)
+    assert "windowSeconds" not in (await node.read())["node"]["cpu"]
+
+
+@by_default
+async def test_a_workers_first_call_has_samples(node):
+    assert len(node.stats.containers()) == 2
+
+
+@pytest.mark.parametrize(
+    ("options", "needs_every_sample", "expected"),
+    [({}, False, False), ({"stats_on_demand": True}, False, True), ({"stats_on_demand": True}, True, False)],
+)
+def test_the_option_applies_unless_a_worker_needs_every_sample(tmp_path, options, needs_every_sample, expected):
+    settings = main.maintenance_settings(main.AgentConfig(kubeconfig=tmp_path, data_dir=tmp_path, **options))
+    context = Mock(clock=FakeClock(), watchers=Mock(needs_every_sample=needs_every_sample))
+    maintenance = NodeMaintenance(context, settings, pods=list, fail=None)
+    maintenance.start(Mock(create_task=lambda work, **_options: work.close()))
+    assert maintenance.stats.is_on_demand is expected
 
 
 async def test_containers_are_not_sampled_without_a_reader(node):
@@ -151,12 +193,6 @@ async def test_a_worker_that_polls_gets_samples(node):
     node.stats.containers()
     await node.clock.advance(10)
     assert len(node.stats.containers()) == 2
-
-
-async def test_a_worker_that_does_not_poll_can_have_every_sample(node):
-    node.stats.always_samples_containers = True
-    await node.clock.advance(60)
-    assert node.samples == 6
 
 
 async def test_a_shortage_evicts_the_greediest_pod_of_a_node_without_readers(node):

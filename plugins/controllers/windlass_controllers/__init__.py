@@ -12,8 +12,8 @@ The other modules at this level are shared too:
 - `workloads.py`, `ownership.py` and `pod_writer.py` claim, create and delete a workload's pods.
 - `revisions.py` keeps the templates to which DaemonSets and StatefulSets roll back. A template's hash must not change
   between releases, or an upgrade would replace every pod.
-- `endpoint_batching.py`, `batch_timers.py` and `start_queues.py` delay large writes, but never the withdrawal of an
-  endpoint that receives traffic.
+- `endpoint_batching.py` and `batch_timers.py` delay large writes, but never the withdrawal of an endpoint that receives
+  traffic.
 
 The garbage collector and the namespace controller work on any kind, and are in `windlass.controllers`.
 """

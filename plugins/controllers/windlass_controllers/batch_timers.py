@@ -16,8 +16,7 @@ DUE_WITHIN_SECONDS = 0.001
 
 
 class _Batch(NamedTuple):
-    began: float
-    seconds: float
+    due: float
     pods: int
 
 
@@ -29,18 +28,14 @@ class BatchTimers:
         self._batches: dict[str, _Batch] = {}
         self._waiting_pods = 0
 
-    def seconds_left(self, key: str, pods: int, min_seconds: float = 0.0) -> float:
-        """Start a key's timer unless it is running, and return its remaining time.
-
-        `min_seconds` counts from the timer's start, and applies only to this call.
-        """
+    def seconds_left(self, key: str, pods: int) -> float:
+        """Start a key's timer unless it is running, and return its remaining time."""
         now = self._clock.monotonic()
         if key not in self._batches:
             self._waiting_pods += pods
             delay = min(MAX_DELAY_SECONDS, self._waiting_pods * SECONDS_PER_POD)
-            self._batches[key] = _Batch(now, delay, pods)
-        batch = self._batches[key]
-        left = batch.began + max(batch.seconds, min_seconds) - now
+            self._batches[key] = _Batch(now + delay, pods)
+        left = self._batches[key].due - now
         return left if left > DUE_WITHIN_SECONDS else 0.0
 
     def stop(self, key: str) -> None:

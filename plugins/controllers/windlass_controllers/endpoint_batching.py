@@ -13,12 +13,9 @@ from windlass.aio import each
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
 from windlass_controllers.batch_timers import FEW_PODS, BatchTimers
-from windlass_controllers.start_queues import StartQueues, starting_on
 
 POD_COST = 4
 """The cost of looking at one pod, for `each`."""
-MAX_WAITING_SHARE = 0.25
-"""Ready pods wait for the nodes' start queues only below this share of those that already receive traffic."""
 
 
 class Routing(NamedTuple):
@@ -27,8 +24,6 @@ class Routing(NamedTuple):
     version: str
     targets: frozenset[tuple[str, str]]
     has_ready_pods: bool
-    starting_nodes: Sequence[str]
-    """The node of each pod that is starting."""
 
 
 def _needs_each_pod(service: Obj) -> bool:
@@ -44,15 +39,12 @@ async def routing_of(service: Obj, pods: Sequence[Obj]) -> Routing | None:
         return None
     ready: set[tuple[str, str]] = set()
     terminating: set[tuple[str, str]] = set()
-    starting_nodes: list[str] = []
     async for pod in each(pods, POD_COST):
         if is_ready(pod) and pod["status"].get("phase") not in ("Succeeded", "Failed"):
             group = terminating if is_being_deleted(pod) else ready
             group.add((pod["metadata"]["uid"], pod["status"].get("podIP", "")))
-        else:
-            starting_nodes += starting_on(pod)
     # Proxies use terminating pods only while there is no other.
-    return Routing(service["metadata"]["resourceVersion"], frozenset(ready or terminating), bool(ready), starting_nodes)
+    return Routing(service["metadata"]["resourceVersion"], frozenset(ready or terminating), bool(ready))
 
 
 def _is_urgent(written: Routing, wanted: Routing) -> bool:
@@ -66,8 +58,7 @@ def _is_urgent(written: Routing, wanted: Routing) -> bool:
 class EndpointBatching:
     """The state of one controller, by the key of a Service."""
 
-    def __init__(self, clock: Clock, queues: StartQueues) -> None:
-        self._queues = queues
+    def __init__(self, clock: Clock) -> None:
         self._timers = BatchTimers(clock)
         self._written: dict[str, Routing] = {}
 
@@ -75,17 +66,11 @@ class EndpointBatching:
         """Return how long to postpone a Service. If that is 0, the caller writes its endpoints, and calls `wrote`."""
         written = self._written.get(key)
         if written and wanted and not _is_urgent(written, wanted):
-            left = self._timers.seconds_left(key, pods, self._queue_seconds(written, wanted))
+            left = self._timers.seconds_left(key, pods)
             if left:
                 return left
         self.forget(key)  # so that a failed write is retried without a delay
         return 0.0
-
-    def _queue_seconds(self, written: Routing, wanted: Routing) -> float:
-        gained = len(wanted.targets) - len(written.targets)
-        if gained >= MAX_WAITING_SHARE * len(written.targets):
-            return 0.0
-        return self._queues.delay_seconds(wanted.starting_nodes, gained)
 
     def wrote(self, key: str, routing: Routing | None) -> None:
         """Record that a Service's endpoints are up to date."""

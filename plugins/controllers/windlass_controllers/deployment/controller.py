@@ -13,6 +13,7 @@ from windlass_controllers.deployment.annotations import REVISION
 from windlass_controllers.deployment.plan import DeploymentPlan, Observed, plan_deployment
 from windlass_controllers.deployment.replicasets import find_new, old_sets
 from windlass_controllers.deployment.rolling import is_rolling
+from windlass_controllers.deployment.start_queues import StartQueues
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
@@ -54,6 +55,7 @@ class DeploymentController(KeyedController):
         self._expected_sets = Expectations(self._sets, context.clock)
         self._expected_own = Expectations(self._deployments, context.clock)
         self._first_status_due: dict[str, float] = {}
+        self._queues = StartQueues(self._pods, context.clock)
         self.loop.feed(self._deployments, own_key)
         self.loop.feed(self._sets, keys_of_owner("Deployment", matching_owners(self._deployments)))
         self.loop.feed(self._pods, self._keys_of_pod, among=self._recreating)
@@ -77,6 +79,7 @@ class DeploymentController(KeyedController):
             self._expected_sets.forget(key)
             self._expected_own.forget(key)
             self._ages.forget(key)
+            self._queues.forget(key)
             self._first_status_due.pop(key, None)
             return None
         if not (self._expected_sets.are_met(key) and self._expected_own.are_met(key)):
@@ -85,13 +88,22 @@ class DeploymentController(KeyedController):
         sets = await claim_dependents(self._client, DEPLOYMENTS, REPLICASETS, deployment, candidates)
         old_pods_remain = self._old_pods_remain(deployment, sets)
         observed = Observed(deployment, sets, old_pods_remain, self._clock.now(), self._ages.of(key))
-        plan = plan_deployment(observed)
+        plan = self._plan(key, observed)
         wait_seconds = self._delay_first_status(key, observed, plan)
         try:
             await self._apply(key, deployment, plan)
         except NotFoundError:
             return 1.0
         return wait_seconds or plan.again_seconds
+
+    def _plan(self, key: str, observed: Observed) -> DeploymentPlan:
+        """Return the next step, which keeps the old pods for a while if the new ones are queued on their nodes."""
+        plan = plan_deployment(observed)
+        queued_seconds = self._queues.seconds_left(key, observed, plan.replaced)
+        if queued_seconds:
+            plan = plan_deployment(observed, keeps_old_pods=True)
+            plan.again_seconds = min(queued_seconds, plan.again_seconds or queued_seconds)
+        return plan
 
     def _delay_first_status(self, key: str, observed: Observed, plan: DeploymentPlan) -> float:
         """Return how much longer the status waits for the first ReplicaSet to report, or 0."""

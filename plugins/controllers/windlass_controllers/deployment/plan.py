@@ -48,7 +48,10 @@ class Observed:
 
 @dataclass(slots=True)
 class DeploymentPlan:
-    """The actions of one step, in order: create, update, delete, and write the revision annotation and the status."""
+    """The actions of one step, in order: create, update, delete, and write the revision annotation and the status.
+
+    `replaced` counts the old pods that a rolling update removes.
+    """
 
     create: Obj | None = None
     updates: list[Obj] = field(default_factory=list)
@@ -58,10 +61,11 @@ class DeploymentPlan:
     events: list[str] = field(default_factory=list)
     again_seconds: float | None = None
     progress: Obj | None = None
+    replaced: int = 0
 
 
-def plan_deployment(observed: Observed) -> DeploymentPlan:
-    """Return the next step."""
+def plan_deployment(observed: Observed, *, keeps_old_pods: bool = False) -> DeploymentPlan:
+    """Return the next step. With `keeps_old_pods`, a rolling update removes none."""
     deployment = observed.deployment
     sets = observed.replica_sets
     plan = DeploymentPlan()
@@ -73,7 +77,7 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
         elif deployment["spec"].get("paused") or is_resize(deployment, sets):
             _resize(plan, deployment, plan_resize(deployment, new, old), sets)
         elif is_rolling(deployment):
-            _roll(plan, deployment, new, old)
+            _roll(plan, deployment, new, old, keeps_old_pods=keeps_old_pods)
         else:
             _recreate(plan, observed, new, old)
         _clean_up(plan, deployment, new, old)
@@ -128,9 +132,12 @@ def _sized(plan: DeploymentPlan, rs: Obj, size: int, annotations: Mapping[str, s
     return {**rs, "metadata": metadata, "spec": {**rs["spec"], "replicas": size}}
 
 
-def _roll(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> None:
+def _roll(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Sequence[Obj], *, keeps_old_pods: bool) -> None:
     if not _bring_up_new(plan, deployment, new, old) and new is not None:
-        _resize(plan, deployment, sizes_of_old(deployment, new, old), old)
+        sizes = {} if keeps_old_pods else sizes_of_old(deployment, new, old)
+        shrunk = [rs for rs in old if rs["metadata"]["uid"] in sizes]
+        plan.replaced = sum(map(wanted_replicas, shrunk)) - sum(sizes.values())
+        _resize(plan, deployment, sizes, old)
 
 
 def _recreate(plan: DeploymentPlan, observed: Observed, new: Obj | None, old: Sequence[Obj]) -> None:

@@ -12,7 +12,6 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.endpoint_batching import EndpointBatching, routing_of
 from windlass_controllers.endpoints.plan import MANAGED_BY, MANAGER, desired_object, is_same
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
-from windlass_controllers.start_queues import StartQueues
 
 
 class EndpointsController(KeyedController):
@@ -25,7 +24,7 @@ class EndpointsController(KeyedController):
         self._endpoints = context.informers.informer(ENDPOINTS)
         self._nodes = context.informers.informer(NODES)
         self._selection = ServiceSelection(self._services, self._pods, self._nodes)
-        self._batching = EndpointBatching(context.clock, StartQueues(self._pods))
+        self._batching = EndpointBatching(context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
         self.loop.feed(self._nodes, self._selection.services_on, among=self._selection.selecting_services)

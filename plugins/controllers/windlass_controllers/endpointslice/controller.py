@@ -28,7 +28,6 @@ from windlass_controllers.endpointslice.plan import (
 )
 from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
-from windlass_controllers.start_queues import StartQueues
 
 SERVICE_INDEX = "service"
 AUTOMATIC = "topology-mode-auto"
@@ -61,7 +60,7 @@ class EndpointSliceController(KeyedController):
         self._services.add_index(AUTOMATIC, lambda service: [AUTOMATIC] if is_automatic(service) else [])
         self._selection = ServiceSelection(self._services, self._pods, self._nodes)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
-        self._batching = EndpointBatching(context.clock, StartQueues(self._pods))
+        self._batching = EndpointBatching(context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
         self.loop.feed(self._nodes, self._selection.services_on, among=self._selection.selecting_services)

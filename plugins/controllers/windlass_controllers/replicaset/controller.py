@@ -18,7 +18,6 @@ from windlass_controllers.replicaset.plan import (
     plan_replicas,
     plan_status,
 )
-from windlass_controllers.start_queues import StartQueues, starting_on
 from windlass_controllers.workloads import WorkloadController
 
 
@@ -34,7 +33,6 @@ class ReplicaSetController(WorkloadController):
     ) -> None:
         super().__init__(context, kind, resource, view)
         self._timers = BatchTimers(context.clock)
-        self._queues = StartQueues(self._pods)
 
     async def reconcile(self, key: str) -> float | None:
         """Sync one ReplicaSet."""
@@ -42,14 +40,12 @@ class ReplicaSetController(WorkloadController):
             self._timers.stop(key)
         return await super().reconcile(key)
 
-    def _status_delay(self, key: str, stored: Obj, status: Obj, pods: list[Obj]) -> float:
+    def _status_delay(self, key: str, stored: Obj, status: Obj) -> float:
         """Return how long a status may wait. Each write makes a Deployment take a step, which costs several more."""
         before = stored.get("status") or {}
         delay = 0.0
         if status["replicas"] > FEW_PODS and is_partial_progress(before, status):
-            nodes = [node for pod in pods for node in starting_on(pod)]
-            gained = status["availableReplicas"] - before["availableReplicas"]
-            delay = self._timers.seconds_left(key, status["replicas"], self._queues.delay_seconds(nodes, gained))
+            delay = self._timers.seconds_left(key, status["replicas"])
         elif is_partial_termination(before, status):
             delay = self._timers.seconds_left(key, status["replicas"] + before["terminatingReplicas"])
         if not delay:
@@ -74,7 +70,7 @@ class ReplicaSetController(WorkloadController):
         status, again = await compute(plan_status, replica_set, owned + created, now, problem, age)
         if self._resource != REPLICASETS:
             del status["terminatingReplicas"]  # a ReplicationController has no such field
-        delay = self._status_delay(key, stored, status, owned)
+        delay = self._status_delay(key, stored, status)
         if delay:
             again = min(delay, again or delay)
         else:

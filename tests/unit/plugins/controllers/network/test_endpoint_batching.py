@@ -2,38 +2,28 @@
 
 import pytest
 
-from windlass.client.indexer import Indexer
 from windlass.testing.clock import FakeClock
 from windlass_controllers.batch_timers import MAX_DELAY_SECONDS
 from windlass_controllers.endpoint_batching import EndpointBatching, routing_of
-from windlass_controllers.start_queues import StartQueues
 
 SERVICE = {"metadata": {"resourceVersion": "1"}, "spec": {}}
 
 
 def pods(states, count=50):
-    """`states` has a letter for each of the first pods: ready, terminating, moved to another address, starting, or a dot."""
+    """`states` has a letter for each of the first pods: ready, terminating, moved to another address, or a dot."""
     found = []
     for number, state in enumerate(states.ljust(count, ".")):
         metadata = {"uid": str(number)}
         if state == "t":
             metadata["deletionTimestamp"] = "2026-01-01T00:00:00Z"
         address = f"10.1.0.{number}" if state == "m" else f"10.0.0.{number}"
-        conditions = [{"type": "Ready", "status": str(state not in ".s")}]
-        status = {"phase": "Pending" if state == "s" else "Running", "podIP": address, "conditions": conditions}
-        found.append({"metadata": metadata, "spec": {"nodeName": "n1"}, "status": status})
+        conditions = [{"type": "Ready", "status": str(state != ".")}]
+        found.append({"metadata": metadata, "status": {"podIP": address, "conditions": conditions}})
     return found
 
 
-def queues_of(cached):
-    cache = Indexer()
-    for number, pod in enumerate(cached):
-        cache.put(("default", str(number)), pod)
-    return StartQueues(cache)
-
-
-async def delay_between(before, after, service=SERVICE, changed_service=None, others=()):
-    batching = EndpointBatching(FakeClock(), queues_of([*after, *others]))
+async def delay_between(before, after, service=SERVICE, changed_service=None):
+    batching = EndpointBatching(FakeClock())
     batching.wrote("web", await routing_of(service, before))
     return batching.delay_seconds("web", await routing_of(changed_service or service, after), len(after))
 
@@ -70,26 +60,9 @@ async def test_a_small_or_an_edited_service_is_not_batched():
     assert await delay_between(pods("r"), pods("r"), changed_service=edited) == 0
 
 
-@pytest.mark.parametrize(
-    ("before", "after", "queued", "seconds"),
-    [
-        pytest.param("r" * 8, "r" * 9 + "ss", 40, 12, id="by the queue's length"),
-        pytest.param("r" * 8, "r" * 9 + "ss", 200, 30, id="up to a limit"),
-        pytest.param("r" * 8, "r" * 9 + "s" * 40, 0, 0.5, id="not for the Service's own pods"),
-        pytest.param("r" * 8, "r" * 9 + "s", 40, 0.5, id="not once half have started"),
-        pytest.param("r" * 8, "r" * 10 + "sss", 40, 0.5, id="not with much capacity"),
-        pytest.param("", "sss", 40, 0.5, id="not without endpoints"),
-        pytest.param("r" * 8, "t" + "r" * 8 + "ss", 40, 0, id="not with a withdrawal"),
-    ],
-)
-async def test_ready_pods_wait_longer_while_the_others_are_queued_on_their_node(before, after, queued, seconds):
-    others = pods("s" * queued, queued)
-    assert await delay_between(pods(before), pods(after), others=others) == pytest.approx(seconds)
-
-
 async def test_the_delay_grows_with_a_burst_and_further_changes_do_not_extend_it():
     clock = FakeClock()
-    batching = EndpointBatching(clock, queues_of([]))
+    batching = EndpointBatching(clock)
     routing = await routing_of(SERVICE, pods("r"))
     keys = [str(number) for number in range(40)]
     for key in keys:

@@ -2,7 +2,7 @@
 
 1. Each pod has one worker (`pods/worker.py`). It observes what is running (`pods/observer.py`), plans
    (`pods/plan.py`), acts (`pods/steps/`: sandbox, network, volumes, images, containers, lifecycle hooks) and reports
-   the status.
+   the status. `pods/restart.py` has the back-off of a crashing container, and `pods/options.py` its maximum.
 2. One table runs all probes (`pods/probes/`). Every way of terminating a pod goes through
    `pods/steps/termination.py`.
 3. A restarted agent finds its sandboxes and containers by their labels. `pods/history.py` records on disk what must

@@ -3,7 +3,7 @@
 A group's `plugin.py` registers the `KINDS` of its versions, as in `apps/plugin.py` and `apps/v1/`. A kind is a
 *schema*, which declares the fields, and a *strategy*, which defaults and validates an object. Decoding, patches and
 OpenAPI follow from the schema, so a new field starts there. A strategy is pure: a rule that reads other objects is
-admission.
+admission. The columns of `get` belong to the kind too, as in `core/v1/pods/printer.py`; `priority=1` means `-o wide`.
 
 Defaults and messages follow kube-apiserver's, with which `tests/reference` compares them. A manifest that an earlier
 release has accepted must keep working, so a newly added rule of Kubernetes only warns (`tolerated.py`).

@@ -7,7 +7,11 @@ its signals and its heartbeat, look up the current part. In a process with one s
 import threading
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TextIO, TypeVar
+from typing import TYPE_CHECKING, TextIO, TypeVar
+
+if TYPE_CHECKING:
+    import socket
+    import ssl
 
 T = TypeVar("T")
 
@@ -30,6 +34,8 @@ class Part:
 PARTS: list[Part] = []
 """In the order of their start. The last one has the main thread."""
 CURRENT_PART: ContextVar[Part | None] = ContextVar("part", default=None)
+LOCAL_SERVERS: dict[tuple[str, int], Callable[["ssl.SSLContext", str], "socket.socket"]] = {}
+"""For each address that a part serves to the others without TCP, `Acceptor.connect_locally`."""
 
 
 def current_part() -> Part | None:

@@ -160,6 +160,12 @@ def test_the_audit_log_has_each_servers_own_identity(machine):
     assert users["windlass-hostagent"] == "system:node:node1"
 
 
+def test_the_managers_watches_need_no_tcp(machine):
+    (pid,) = machine.pids()
+    connections = machine.cluster.run("ss", "--no-header", "--tcp", "--processes", "dport = :6443").stdout
+    assert connections.count(f"pid={pid},") < 20  # the agent may have connected before the server was ready
+
+
 def test_a_blocked_controller_stops_neither_the_lease_nor_the_probes(machine):
     cluster = machine.cluster
     pod = machine.pods("steady")[0]["metadata"]["name"]

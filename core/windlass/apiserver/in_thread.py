@@ -57,8 +57,13 @@ async def _serve(server: LimitedServer, sockets: list[socket.socket], options: S
         await stop.wait()
         server.should_exit = True
 
-    stopping = asyncio.create_task(stop_on_request())
+    async def accept_locally() -> None:
+        await server.is_serving.wait()
+        server.acceptor.accept_locally()
+
+    tasks = [asyncio.create_task(work) for work in (stop_on_request(), accept_locally())]
     await run_server(server, sockets, options, liveness.beat_for_server)
-    stopping.cancel()
+    for task in tasks:
+        task.cancel()
     if not server.started:
         raise WindlassError("the application did not start; its log has the reason")

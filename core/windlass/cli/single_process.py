@@ -13,7 +13,6 @@ import shlex
 import sys
 import threading
 import traceback
-from asyncio.sslproto import SSLProtocol
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -28,15 +27,12 @@ from windlass.parts import CURRENT_PART, PARTS, Part
 
 SWITCH_SECONDS = 0.001
 """How long a server waits for the GIL after each system call while another computes. Python's default is 5 ms."""
-TLS_BUFFER_BYTES = 32 * 1024
-"""Two TLS records. asyncio fills 256 KiB for each connection, and the agent has one for each watch."""
 
 
 def run_together(log_dir: Path, commands: Sequence[Sequence[str]]) -> None:
     """Run the servers until SIGTERM or SIGINT."""
     use_one_heap()
     sys.setswitchinterval(SWITCH_SECONDS)
-    SSLProtocol.max_size = TLS_BUFFER_BYTES
     PARTS.extend(Part(command[0], _open_log(log_dir / f"{command[0]}.log")) for command in commands)
     threads = {}
     for part, command in zip(PARTS[:-1], commands, strict=False):

@@ -34,6 +34,7 @@ from windlass.client.messages import Transport as Transport  # noqa: PLC0414
 from windlass.client.messages import error_of
 from windlass.client.request_counts import NO_RESPONSE, REQUESTS
 from windlass.errors import ApiError, UnavailableError
+from windlass.parts import LOCAL_SERVERS, PARTS
 from windlass.tls import client_context
 
 MAX_HANDSHAKES = 4
@@ -93,6 +94,32 @@ class _Connector(aiohttp.TCPConnector):
                 await self._changed.wait()
         if switches != self.switches:
             raise UnavailableError("the request was not sent, because the client switched to another API server")
+
+
+class _LocalConnector(_Connector):
+    """Connects to a server in this process without TCP and encryption. See `windlass.serving.same_process`."""
+
+    def __init__(self, on_open: Callable[[socket.socket], socket.socket], idle_seconds: float) -> None:
+        super().__init__(lambda address: on_open(socket.socket(*address[:3])), idle_seconds)
+        self._on_open = on_open
+
+    async def _create_connection(self, req: aiohttp.ClientRequest, *args: Any, **kwargs: Any) -> Any:
+        connection = _connect_locally(req)
+        if connection is None:
+            return await super()._create_connection(req, *args, **kwargs)
+        return (await self._loop.create_unix_connection(self._factory, sock=self._on_open(connection)))[1]
+
+
+def _connect_locally(request: aiohttp.ClientRequest) -> socket.socket | None:
+    """Return None if the server is elsewhere or the handshake fails. TCP then reports that failure as usual."""
+    host = request.url.raw_host or ""
+    connect = LOCAL_SERVERS.get((host, request.url.port or 0))
+    if connect is None or not request.is_ssl() or not isinstance(request.ssl, ssl.SSLContext):
+        return None
+    try:
+        return connect(request.ssl, request.server_hostname or host)
+    except OSError:
+        return None
 
 
 class _SocksConnector(_Connector):
@@ -244,7 +271,8 @@ class HttpTransport:
             await self._reserved.close()
 
     def _track(self, opened: socket.socket) -> socket.socket:
-        keep_alive(opened)
+        if opened.family != socket.AF_UNIX:
+            keep_alive(opened)
         self._sockets.add(opened)
         return opened
 
@@ -302,6 +330,8 @@ class HttpTransport:
             if proxy_url and proxy_url.lower().startswith("socks5:"):
                 self._connector = _SocksConnector(proxy_url, self._track, idle_seconds)
                 proxy_url = None
+            elif PARTS and not proxy_url:
+                self._connector = _LocalConnector(self._track, idle_seconds)
             else:
                 self._connector = _Connector(lambda address: self._track(socket.socket(*address[:3])), idle_seconds)
             self._session = aiohttp.ClientSession(

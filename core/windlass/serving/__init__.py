@@ -9,6 +9,7 @@ These modules do what an ASGI application cannot, because it sees a connection o
 - A watch or a shell can outlive the keys that authenticated it. `distrust.py` ends such connections.
 - A restart would refuse connections. `handover.py` keeps the listening sockets open in a *keeper*, so clients wait
   instead.
+- TLS takes most of a connection's memory. `same_process.py` omits it for a client in the server's own process.
 
 `server.py` combines the first two into a uvicorn server. `websocket.py` and `spdy/` carry exec and port-forward.
 `websocket.py` does not read ahead, so a slow reader slows the sender down instead of filling the server's memory.

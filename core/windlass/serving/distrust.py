@@ -73,6 +73,8 @@ def _open_request(link: Link) -> object:
 
 
 def _certificate(link: Link) -> bytes | None:
+    if link.local_peer is not None:
+        return link.local_peer.encoded_certificate
     connection: ssl.SSLObject | None = link.transport.get_extra_info("ssl_object") if link.transport else None
     return connection.getpeercert(binary_form=True) if connection is not None else None
 

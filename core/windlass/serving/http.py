@@ -191,9 +191,14 @@ class PeerCertificateProtocol(HttpToolsProtocol):
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         """Read the client certificate and start the timer for the first request's headers."""
         super().connection_made(transport)
-        self._extensions: Mapping[str, Any] = {PEER_CERTIFICATE: peer_certificate(transport), LINK: self.link}
+        certificate = peer_certificate(transport)
         if self.link is not None:
             self.link.transport = transport
+            if local := self.link.local_peer:
+                certificate = local.certificate
+                self.client = self.server = local.address
+                self.scheme = "https"
+        self._extensions: Mapping[str, Any] = {PEER_CERTIFICATE: certificate, LINK: self.link}
         self._in_head = True
         self._head_bytes = 0
         self._idle_until: float | None = None

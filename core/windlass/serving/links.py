@@ -14,6 +14,7 @@ from weakref import WeakSet
 from windlass.aio.turns import is_within_share
 from windlass.errors import WindlassError
 from windlass.logs import get_logger
+from windlass.serving.same_process import LocalPeer
 
 LINK = "windlass.link"
 """Key of the `Link` in the ASGI scope's extensions."""
@@ -126,12 +127,15 @@ class Link:
         "handshake",
         "is_exempt",
         "is_paced",
+        "local_peer",
         "owner",
         "transport",
     )
 
-    def __init__(self, links: Links, address: str) -> None:
+    def __init__(self, links: Links, address: str, local_peer: LocalPeer | None = None) -> None:
         self.owner = address
+        self.local_peer = local_peer
+        """Set for a client in this process, whose transport has neither TLS nor an address."""
         self.is_exempt = False
         self.is_paced = False
         """Whether its requests take turns on the event loop although it is exempt."""

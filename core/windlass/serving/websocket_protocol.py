@@ -25,10 +25,15 @@ class PeerWebSocketProtocol(WSProtocol):
     _bytes_since_pong = 0
 
     def adopt(self, link: Link | None) -> None:
-        """Take over the limits of the connection from HTTP, before the application starts."""
+        """Take over the connection's limits and identity from HTTP, before the application starts."""
         self._link = link
-        if hasattr(self, "scope"):  # a malformed handshake has none
-            self.scope["extensions"][LINK] = link  # type: ignore[assignment]
+        if not hasattr(self, "scope"):  # a malformed handshake has none
+            return
+        self.scope["extensions"][LINK] = link  # type: ignore[assignment]
+        if link is not None and (local := link.local_peer):
+            self.scope["extensions"][PEER_CERTIFICATE] = local.certificate or {}  # type: ignore[assignment]
+            self.scope["client"] = self.scope["server"] = local.address
+            self.scope["scheme"] = "wss"
 
     def pause_writing(self) -> None:
         """Count the data that the client has not read."""

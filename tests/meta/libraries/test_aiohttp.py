@@ -1,4 +1,4 @@
-"""The SOCKS connectors of the client and of image pulls override `_create_connection`, and use `_factory` and `_loop`.
+"""The client's connectors and that of image pulls override `_create_connection`, and use `_factory` and `_loop`.
 
 If aiohttp stopped calling that method, their requests would bypass the proxy.
 """

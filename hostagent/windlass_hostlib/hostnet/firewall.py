@@ -14,10 +14,11 @@ from functools import partial
 
 from windlass.errors import NetworkDriverError
 from windlass_hostlib.hostnet import iptables
-from windlass_hostlib.hostnet.tools import run_tool
+from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK, ClusterTraffic, HostPorts
 
 IPTABLES_TABLES = ("filter", "nat", "mangle", "raw", "security")
+FIREWALLD_PROGRAMS = ("firewalld", "firewall-cmd")
 _BASE_CHAIN = re.compile(
     r"^\tchain (\S+) \{\n(?:\t\tcomment [^\n]*\n)?\t\ttype filter hook (input|forward) (.*?)\n\t\}",
     re.MULTILINE | re.DOTALL,
@@ -108,7 +109,9 @@ def close_firewall(bridge: str) -> None:
 
 def _sync_firewalld(bridge: str, traffic: ClusterTraffic | HostPorts | None) -> None:
     """Use a new thread, because the caller's may be running an event loop. It inherits the network namespace."""
-    from windlass_hostlib.hostnet.firewalld import sync_firewalld  # noqa: PLC0415 - commands start faster without D-Bus
+    if not any(map(find_tool, FIREWALLD_PROGRAMS)):
+        return
+    from windlass_hostlib.hostnet.firewalld import sync_firewalld  # noqa: PLC0415 - the D-Bus library takes 3 MB
 
     with ThreadPoolExecutor(1) as pool:
         pool.submit(asyncio.run, sync_firewalld(bridge, traffic)).result()

@@ -5,7 +5,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from windlass_hostlib.hostnet import firewalld
+from windlass_hostlib.hostnet import firewall, firewalld
 from windlass_hostlib.hostnet.firewalld import sync_firewalld
 from windlass_hostlib.hostnet.traffic import ClusterTraffic, HostPorts, Tunnel
 
@@ -91,3 +91,12 @@ async def test_a_servers_port_opens_in_every_zone_that_filters(settings):
     await sync_firewalld("ingress", HostPorts("ingress", [80]))
     rule = 'rule port port="80" protocol="tcp" accept'
     assert settings == {("RichRule", "internal", rule), ("RichRule", "public", rule)}
+
+
+@pytest.mark.parametrize(
+    ("installed", "added"), [("firewalld", {BRIDGE, SOURCE}), ("firewall-cmd", {BRIDGE, SOURCE}), ("ufw", set())]
+)
+def test_only_an_installed_firewalld_is_called(settings, monkeypatch, installed, added):
+    monkeypatch.setattr(firewall, "find_tool", {installed: f"/usr/sbin/{installed}"}.get)
+    firewall._sync_firewalld("wl0", TRAFFIC)
+    assert settings == added

@@ -138,7 +138,7 @@ async def test_the_client_verifies_the_server(served):
 async def test_the_client_verifies_the_name_of_the_server(served):
     transport = served.connect(served.new)
     transport.switch(transport.server, "another.example")
-    with pytest.raises(ApiError, match="another.example"):
+    with pytest.raises(ApiError, match=r"another\.example"):
         await seen_by_server(transport)
 
 

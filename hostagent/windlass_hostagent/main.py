@@ -36,6 +36,7 @@ from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving.api_servers import MEMORY
 from windlass_hostagent.agent import HostAgent, NodeSettings
+from windlass_hostagent.deferred_package import defer_package
 from windlass_hostagent.driver_threads import AgentExecutor
 from windlass_hostagent.eviction.image_gc import ImageGcPolicy
 from windlass_hostagent.eviction.manager import EvictionPolicy
@@ -526,5 +527,6 @@ def run_agent(config: AgentConfig) -> None:
     """Run the agent in this process until a signal. Raises ConfigError when it cannot start."""
     reset_process()
     use_one_heap()
+    defer_package("pyroute2", first="iproute")
     arm_from_environment()
     asyncio.run(run_until_signal(config))

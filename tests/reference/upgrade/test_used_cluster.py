@@ -5,63 +5,26 @@ The steps are those of docs/operate/upgrading.md, and the tests run in order. `h
 
 import base64
 import json
-from types import SimpleNamespace
 
 import pytest
 
-from tests.reference.upgrade.programs import previous_wheel
-from tests.reference.upgrade.test_rolling_upgrade import identities
-from tests.reference.upgrade.two_machines import steady_traffic, two_machines
-from tests.support.environments import windlass_wheel
-from tests.support.manual import script_of, sections
+from tests.reference.upgrade.steps import as_user, check_run, go_back, installed_cluster, pods, start, submit, upgrade
+from tests.reference.upgrade.two_machines import steady_traffic
 from tests.support.restic import PASSWORD, create_repository
-from tests.support.run_user import busybox_tools
-from tests.support.runnable_python import runnable_base
 from tests.support.waiting import wait_until
-from windlass.version import __version__
 
 pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox, pytest.mark.wireguard, pytest.mark.restic]
 COMPOSE = "cd shop; windlass compose"
-REINSTALL = "python -m pip install --force-reinstall --no-index --no-deps --no-compile"
 PASSPHRASE = "--passphrase-file password.txt"
 
 
 @pytest.fixture(scope="module")
 def cluster(outside, tmp_path_factory):
-    root = tmp_path_factory.mktemp("used")
-    wheel = previous_wheel(outside, root)
-    with two_machines(root, wheel) as (internet, server, worker):
-        (server.home / "base.tar").write_bytes(runnable_base(tools=busybox_tools()))
-        (server.home / "password.txt").write_text(PASSWORD)
-        yield SimpleNamespace(
-            internet=internet,
-            server=server,
-            worker=worker,
-            get=lambda *arguments: internet.administrators_view(server.host).get(*arguments),
-            previous_wheel=wheel,
-            previous_version=wheel.name.split("-")[1],
-            services={},
-            runs={},
-            volume_backups={},
-        )
-
-
-def as_user(cluster, user, command):
-    return cluster.server(f"cd training; KUBECONFIG=~/{user}.kubeconfig windlass {command}")
-
-
-def submit(cluster, user, name, awaited=""):
-    """Start a run on the worker. Wait until it has finished, or until it runs if it awaits a file."""
-    options = "--detach --base ~/base.tar --output results --node-selector kubernetes.io/hostname=worker"
-    run = as_user(cluster, user, f"run {options} train.py {name} {awaited}").strip()
-    cluster.runs[name] = run
-    wait_until(lambda: cluster.get("job", run, "-n", user)["status"].get("ready" if awaited else "succeeded"))
-
-
-def check_run(cluster, user, name):
-    assert not (cluster.server.home / "training/results" / name).exists()
-    assert as_user(cluster, user, f"runs attach {cluster.runs[name]}") == f"{name} started\n{name} done\n"
-    assert cluster.server(f"cat training/results/{name}") == f"result of {name}\n"
+    with installed_cluster(outside, tmp_path_factory.mktemp("used")) as installed:
+        (installed.server.home / "password.txt").write_text(PASSWORD)
+        installed.services = {}
+        installed.volume_backups = {}
+        yield installed
 
 
 def leave_data(cluster, period, user):
@@ -110,21 +73,6 @@ def wait_for_orders(cluster, *expected):
     wait_until(lambda: orders() == [list(expected)] * 2, interval=0.5, details=orders)
 
 
-def wait_for_version(cluster, version):
-    def versions():
-        found = [node["status"]["nodeInfo"]["kubeletVersion"] for node in cluster.get("nodes")["items"]]
-        found.append(cluster.internet.administrators_view(cluster.server.host).request("GET", "/version")["gitVersion"])
-        return [one.partition("+windlass.")[2] for one in found]
-
-    wait_until(lambda: versions() == [version] * 3, details=versions)
-    assert version in cluster.server("windlass --version")
-
-
-def pods(cluster, *selection):
-    """Return the UID, the container IDs and the restart counts of the pods, by name."""
-    return identities({pod["metadata"]["name"]: pod for pod in cluster.get("pods", *selection)["items"]})
-
-
 def services(cluster):
     return pods(cluster, "-n", "shop", "-l", "compose.windlass.dev/service in (web, db)")
 
@@ -143,10 +91,7 @@ def restore_objects(cluster, file, passphrase=PASSPHRASE):
 
 def test_the_previous_release_starts(cluster):
     server = cluster.server
-    server(f"windlass up --encrypt --runtime docker --node-name server --node-ip {server.host.address}")
-    join = server("windlass token create").splitlines()[0]
-    cluster.worker(f"{join} --runtime process --node-name worker")
-    wait_for_version(cluster, cluster.previous_version)
+    start(cluster, "--encrypt")
     repository = create_repository(server.home / "repository")
     server(f"windlass volumes repository add main {repository} --password-file password.txt")
     server(f"{COMPOSE} up -d")
@@ -161,14 +106,13 @@ def test_the_previous_release_is_used(cluster):
     check_network_is_encrypted(cluster)
 
 
-def test_the_upgrade_restarts_no_pod_and_fails_no_request(cluster, tmp_path):
+def test_the_upgrade_restarts_no_pod_and_fails_no_request(cluster):
     before = pods(cluster, "--all-namespaces")
     cluster.services = services(cluster)
     assert len(before) == 6  # three services and three runs
     assert len(cluster.services) == 2
     with steady_traffic(cluster.server, cluster.worker):
-        cluster.server(f"windlass upgrade {windlass_wheel(tmp_path)} --settle-seconds 1")
-        wait_for_version(cluster, __version__)
+        upgrade(cluster)
     assert pods(cluster, "--all-namespaces") == before
     check_network_is_encrypted(cluster)
 
@@ -219,13 +163,7 @@ def test_the_new_release_is_used(cluster):
 
 
 def test_it_goes_back(cluster):
-    for machine in (cluster.worker, cluster.server):
-        for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
-            if "/pip install" in line:
-                machine(f"{REINSTALL} {cluster.previous_wheel}")
-            elif "for 0.3.0 or earlier" not in line:
-                machine(line)
-    wait_for_version(cluster, cluster.previous_version)
+    go_back(cluster)
     wait_for_orders(cluster, "before", "after")
     check_network_is_encrypted(cluster)
 

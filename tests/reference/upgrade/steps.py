@@ -1,0 +1,91 @@
+"""What an administrator and the users do with the two machines. `home` has their files."""
+
+from contextlib import contextmanager
+from types import SimpleNamespace
+
+from tests.reference.upgrade.programs import previous_wheel
+from tests.reference.upgrade.test_rolling_upgrade import identities
+from tests.reference.upgrade.two_machines import two_machines
+from tests.support.environments import windlass_wheel
+from tests.support.manual import script_of, sections
+from tests.support.run_user import busybox_tools
+from tests.support.runnable_python import runnable_base
+from tests.support.waiting import wait_until
+from windlass.version import __version__
+
+REINSTALL = "python -m pip install --force-reinstall --no-index --no-deps --no-compile"
+
+
+@contextmanager
+def installed_cluster(outside, root):
+    """Yield the `cluster` of the other functions. The previous release is installed, but not started."""
+    wheel = previous_wheel(outside, root)
+    with two_machines(root, wheel) as (internet, server, worker):
+        (server.home / "base.tar").write_bytes(runnable_base(tools=busybox_tools()))
+        yield SimpleNamespace(
+            root=root,
+            internet=internet,
+            server=server,
+            worker=worker,
+            get=lambda *arguments: internet.administrators_view(server.host).get(*arguments),
+            previous_wheel=wheel,
+            previous_version=wheel.name.split("-")[1],
+            runs={},
+        )
+
+
+def start(cluster, options):
+    server = cluster.server
+    server(f"windlass up {options} --runtime docker --node-name server --node-ip {server.host.address}")
+    join = server("windlass token create").splitlines()[0]
+    cluster.worker(f"{join} --runtime process --node-name worker")
+    wait_for_version(cluster, cluster.previous_version)
+
+
+def upgrade(cluster):
+    cluster.server(f"windlass upgrade {windlass_wheel(cluster.root / 'new')} --settle-seconds 1")
+    wait_for_version(cluster, __version__)
+
+
+def go_back(cluster):
+    for machine in (cluster.worker, cluster.server):
+        for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
+            if "/pip install" in line:
+                machine(f"{REINSTALL} {cluster.previous_wheel}")
+            elif "for 0.3.0 or earlier" not in line:
+                machine(line)
+    wait_for_version(cluster, cluster.previous_version)
+
+
+def as_user(cluster, user, command):
+    return cluster.server(f"cd training; KUBECONFIG=~/{user}.kubeconfig windlass {command}")
+
+
+def submit(cluster, user, name, awaited=""):
+    """Start a run on the worker. Wait until it has finished, or until it runs if it awaits a file."""
+    options = "--detach --base ~/base.tar --output results --node-selector kubernetes.io/hostname=worker"
+    run = as_user(cluster, user, f"run {options} train.py {name} {awaited}").strip()
+    cluster.runs[name] = run
+    wait_until(lambda: cluster.get("job", run, "-n", user)["status"].get("ready" if awaited else "succeeded"))
+
+
+def check_run(cluster, user, name):
+    assert not (cluster.server.home / "training/results" / name).exists()
+    assert as_user(cluster, user, f"runs attach {cluster.runs[name]}") == f"{name} started\n{name} done\n"
+    assert cluster.server(f"cat training/results/{name}") == f"result of {name}\n"
+    assert cluster.server(f"cat training/{name}.checkpoint") == "started\ndone\n"
+
+
+def wait_for_version(cluster, version):
+    def versions():
+        found = [node["status"]["nodeInfo"]["kubeletVersion"] for node in cluster.get("nodes")["items"]]
+        found.append(cluster.internet.administrators_view(cluster.server.host).request("GET", "/version")["gitVersion"])
+        return [one.partition("+windlass.")[2] for one in found]
+
+    wait_until(lambda: versions() == [version] * 3, details=versions)
+    assert version in cluster.server("windlass --version")
+
+
+def pods(cluster, *selection):
+    """Return the UID, the container IDs and the restart counts of the pods, by name."""
+    return identities({pod["metadata"]["name"]: pod for pod in cluster.get("pods", *selection)["items"]})

@@ -101,6 +101,9 @@ def test_each_framing_of_a_body_is_read(responding, way, response):
     "response",
     [
         b"SSH-2.0-OpenSSH\r\n\r\n",
+        b"RTSP/1.0 200 OK\r\n\r\n",
+        pytest.param(b"HTTP/1.1 200 OK\r\nLink: " + b"a" * 2**21 + b"\r\n\r\n", id="endless line"),
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nb0\r\n0\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nContent-",
         b"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nbody\r\n0\r\n\r\n",

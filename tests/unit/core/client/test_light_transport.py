@@ -17,7 +17,7 @@ from windlass.client.access.waiting import Waiter, complete
 from windlass.client.access.websocket import WebSocket
 from windlass.client.access.wire import Wire
 from windlass.client.kubeconfig import Kubeconfig
-from windlass.errors import RequestTimeoutError
+from windlass.errors import ApiError, ForbiddenError, RequestTimeoutError
 
 
 class EchoPath(BaseHTTPRequestHandler):
@@ -25,8 +25,17 @@ class EchoPath(BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.server.requests.append((self.path, self.client_address))
+        self.server.credentials = self.headers.get_all("Authorization")
         if self.path == "/drop":
             self.close_connection = True
+        elif self.path == "/forbidden":
+            self.wfile.write(b"HTTP/1.1 403 Forbidden\r\nContent-Length: 7\r\n\r\nno role")
+        elif self.path == "/late":  # its body is sent with the next response on this connection
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n")
+            if self.rfile.peek():
+                self.wfile.write(b"late")
+        elif self.path == "/twice":
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nstray" * 2)
         elif self.path != "/silent":
             self.wfile.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(self.path)}\r\n\r\n{self.path}".encode())
 
@@ -78,6 +87,61 @@ def test_a_handshake_that_may_have_started_a_command_is_not_repeated(server):
     with pytest.raises(RequestTimeoutError):
         complete(transport.websocket(HttpRequest("GET", "/drop"), ()).__aenter__())
     assert [path for path, _ in server.requests] == ["/", "/drop"]
+
+
+@pytest.mark.parametrize(
+    ("path", "error", "message"),
+    [("/forbidden", ForbiddenError, "no role"), ("/", ApiError, "did not open a WebSocket")],
+)
+def test_a_handshake_that_is_not_accepted_is_an_error(server, path, error, message):
+    with pytest.raises(error, match=message):
+        complete(transport_to(server, Waiter()).websocket(HttpRequest("GET", path), ()).__aenter__())
+
+
+def test_a_stray_response_is_not_taken_for_that_of_the_next_request(server):
+    transport = transport_to(server, Waiter())
+    send(transport, "GET", "/twice")
+    assert send(transport, "GET", "/next") == "/next"
+
+
+def test_the_unread_part_of_a_stream_is_not_taken_for_the_next_response(server):
+    async def abandon(transport):
+        async with transport.stream(HttpRequest("GET", "/late")):
+            pass
+
+    transport = transport_to(server, Waiter())
+    complete(abandon(transport))
+    assert send(transport, "POST", "/next") == "/next"
+
+
+def test_a_write_does_not_use_a_connection_that_the_server_may_be_closing(server, monkeypatch):
+    monkeypatch.setattr("windlass.client.access.light.IDLE_SECONDS", 0)
+    transport = transport_to(server, Waiter())
+    send(transport, "GET", "/")
+    send(transport, "POST", "/")
+    assert len({client for _, client in server.requests}) == 2
+
+
+@pytest.mark.parametrize("line_break", ["\r", "\n"])
+def test_a_header_cannot_add_another(server, line_break):
+    request = HttpRequest("GET", "/", headers={"Accept": f"a{line_break}Impersonate-User: admin"})
+    with pytest.raises(ValueError, match="line break"):
+        complete(transport_to(server, Waiter()).request(request))
+
+
+def test_a_request_with_its_own_credential_does_not_carry_the_users(server):
+    transport = LightTransport(f"http://127.0.0.1:{server.server_port}", None, "user", AccessOptions(), Waiter())
+    complete(transport.request(HttpRequest("GET", "/", headers={"authorization": "Bearer own"})))
+    assert server.credentials == ["Bearer own"]
+
+
+def test_a_read_on_a_reused_connection_is_repeated_once(server, monkeypatch):
+    monkeypatch.setattr("windlass.client.access.light.IDLE_SECONDS", 600)
+    transport = transport_to(server, Waiter())
+    send(transport, "GET", "/")
+    with pytest.raises(RequestTimeoutError):
+        send(transport, "GET", "/drop")
+    assert [path for path, _ in server.requests] == ["/", "/drop", "/drop"]
 
 
 def test_a_silent_server_times_out(server):
@@ -132,14 +196,40 @@ async def peers():
         (b"", True),
         (b"\x82\x05\x01a", True),
         (b"\x80\x01a\x88\x02\x03\xe8", True),
+        (b"\x02\x02\x01c\x82\x02\x01d\x88\x02\x03\xe8", True),
+        (b"\x82\x80" + bytes(128) + b"\x88\x02\x03\xe8", True),
     ],
-    ids=["normal", "internal error", "no close frame", "half a frame", "stray continuation"],
+    ids=[
+        "normal",
+        "internal error",
+        "no close frame",
+        "half a frame",
+        "stray continuation",
+        "unfinished message",
+        "masked frame",
+    ],
 )
 async def test_only_a_normal_close_ends_the_messages_completely(peers, ending, was_cut):
     channels, server = peers
     server.sendall(b"\x02\x02\x01a" + b"\x8a\x00" + b"\x80\x01b" + ending)
     server.close()
     assert ([message async for message in channels], channels.was_cut) == ([(1, b"ab")], was_cut)
+
+
+async def test_a_message_that_is_too_long_cuts_the_connection(peers, monkeypatch):
+    monkeypatch.setattr("windlass.client.access.websocket.MAX_MESSAGE_BYTES", 2)
+    channels, server = peers
+    server.sendall(b"\x02\x02\x01a" + b"\x80\x01b" + b"\x88\x02\x03\xe8")
+    assert ([message async for message in channels], channels.was_cut) == ([], True)
+
+
+async def test_nothing_is_sent_after_the_close_frame():
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        opened = WebSocket(Wire(ours, "server", LoopWaiter()))
+        opened.begin_closing()
+        with pytest.raises(ConnectionResetError, match="is closed"):
+            await opened.send_bytes(b"lost")
 
 
 async def test_a_ping_gets_a_pong(peers):

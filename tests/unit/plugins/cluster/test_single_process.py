@@ -3,6 +3,7 @@
 import json
 import sys
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,7 +14,7 @@ from windlass.config.cluster_plugins import NODE_VARIABLE
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import memory
-from windlass_cluster.lifecycle.single_process import check_single_process, shareable_processes
+from windlass_cluster.lifecycle.single_process import check_single_process, shareable_processes, start_single_process
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes import table as table_module
 
@@ -107,6 +108,16 @@ def test_the_option_is_rejected_where_it_cannot_work(changes, message):
     check_single_process(replace(SEPARATE, **changes))
     with pytest.raises(ConfigError, match=message):
         check_single_process(replace(SINGLE, **changes))
+
+
+@pytest.mark.parametrize(
+    ("cluster", "running", "starts"),
+    [(SINGLE, set(), 1), (SINGLE, {"ingress"}, 1), (SINGLE, {"manager"}, 0), (SEPARATE, set(), 0)],
+)
+def test_the_process_starts_only_with_the_option_and_beside_none_of_its_servers(tmp_path, cluster, running, starts):
+    processes = Mock(running=lambda: running)
+    start_single_process(replace(cluster, runtime=""), DataDir(tmp_path), processes, drivers=None)
+    assert processes.start_together.call_count == starts
 
 
 def test_several_workers_are_rejected(tmp_path):

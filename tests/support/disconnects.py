@@ -21,7 +21,10 @@ class Outcome:
 
 
 def run_and_disconnect(command, way, wait, then=lambda: None, **options):
-    """Start a program, call `wait`, disconnect it in one of the `WAYS`, call `then`, and return the `Outcome`."""
+    """Start a program, call `wait`, disconnect it, call `then`, and return the `Outcome`.
+
+    `way` is one of the `WAYS`, or "shared pipe" for `2>&1 | head`.
+    """
     with ExitStack() as stack:
         ours = stack.enter_context(ExitStack())
         with ExitStack() as theirs:
@@ -44,6 +47,8 @@ def _streams(way, ours, theirs, later):
         theirs.callback(os.close, its_end)
         return dict.fromkeys(("stdin", "stdout", "stderr"), its_end)
     streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    if way == "shared pipe":
+        return _streams("stdout pipe", ours, theirs, later) | {"stderr": subprocess.STDOUT}
     first = way.split()[0]
     for name in [first] if first in streams else ["stdout", "stderr"]:
         if "pipe" in way:

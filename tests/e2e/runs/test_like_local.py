@@ -162,3 +162,10 @@ def test_a_reader_that_exits_cancels_the_run_with_a_message(user, endless):
     outcome = run_and_disconnect([*user.run, "sh", "job.sh"], "stdout pipe", lambda: None, **endless)
     assert outcome.exit_code == 141
     assert "cancelled, and the reader of its output has exited" in outcome.remaining
+
+
+def test_a_reader_of_both_streams_that_exits_cancels_the_run(user, endless):
+    outcome = run_and_disconnect([*user.run, "sh", "job.sh"], "shared pipe", user.running_pod, **endless)
+    assert outcome.exit_code == 141
+    listed = subprocess.check_output([*user.windlass, "runs"], text=True, timeout=TIMEOUT_SECONDS, **endless)
+    assert "cancelled" in listed.splitlines()[-1].lower()

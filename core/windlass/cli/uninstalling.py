@@ -12,6 +12,7 @@ from windlass.apimachinery.meta import annotations_of, key_of
 from windlass.apimachinery.scheme import KindDefinition, Resource
 from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
 from windlass.cli.local.recall import recorded_options
 from windlass.cli.machine_checks import selected_drivers
 from windlass.cli.machine_plugins import MachinePlugins
@@ -60,7 +61,10 @@ def distribution_of(manager: PluginManager, name: str) -> str:
 def find_obstacles(
     manager: PluginManager, names: Collection[str], data_dir: DataDir, kubeconfig: Path | None
 ) -> list[str]:
-    """Return why the cluster still needs these plugins."""
+    """Return why the cluster still needs these plugins.
+
+    Without the API, only their own kinds are an obstacle. Others get a warning, since few objects need a plugin.
+    """
     found = [f"{name} is `required` in the configuration" for name in names if name in manager.config.required]
     sections = {manager.section_name(name) for name in names} & manager.config.config.keys()
     found += [f"the configuration has the section [plugins.config.{section}]" for section in sorted(sections)]
@@ -88,7 +92,11 @@ def find_obstacles(
     try:
         return [*found, *connect(data_dir, kubeconfig).run(check)]
     except WindlassError as error:
-        return [*found, f"cannot check for {', '.join(one.qualified for one in (*own, *others))}: {error}"]
+        unchecked = f"cannot check for {', '.join(one.qualified for one in (*own, *others))}: {error}"
+    if own:
+        return [*found, unchecked]
+    warn(unchecked)
+    return found
 
 
 def _resources_of(kinds: Sequence[Owned[KindDefinition]], owners: Collection[str]) -> list[Resource]:

@@ -108,8 +108,9 @@ def test_a_runtime_that_the_configuration_selects_is_kept(tmp_path, pip_calls, m
     assert "allowed still names notes" in uninstall(tmp_path, "notes", "--config", config, "--force").stderr
 
 
-@pytest.mark.long
-def test_a_plugin_that_an_object_needs_is_kept(tmp_path, pip_calls, monkeypatch, windlass_cluster_factory):
+@pytest.fixture
+def pen(tmp_path, pip_calls, monkeypatch):
+    """Add the distribution windlass-pen, which has no kinds and implements another plugin's hook."""
     info = tmp_path / "site" / "windlass_pen-1.dist-info"
     info.mkdir()
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: windlass-pen\nVersion: 1\n")
@@ -117,6 +118,18 @@ def test_a_plugin_that_an_object_needs_is_kept(tmp_path, pip_calls, monkeypatch,
     source = "from windlass import hookimpl\n@hookimpl(optionalhook=True)\ndef register_pens(): return []\n"
     (info.parent / "windlass_pen.py").write_text(source)
     monkeypatch.syspath_prepend(info.parent)  # clears the importers' caches
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("pen")
+def test_a_plugin_without_kinds_is_uninstalled_without_the_api(tmp_path, pip_calls):
+    assert "warning: cannot check for notes.example.org" in uninstall(tmp_path, "pen").stderr
+    assert pip_calls == ["windlass-pen"]
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("pen")
+def test_a_plugin_that_an_object_needs_is_kept(tmp_path, pip_calls, windlass_cluster_factory):
     cluster = windlass_cluster_factory(plugins=["notes"], nodes=0, controllers=[])
     for name, needed in {"a": "pen", "b": "pencil"}.items():
         metadata = {"name": name, "annotations": {"windlass.dev/needs-plugin": needed}}

@@ -84,26 +84,35 @@ def server_of(secret):
     return secret.get("endpoint"), secret.get("region")
 
 
+@pytest.mark.usefixtures("aws")
+def test_the_default_server_is_amazons_whatever_the_environment(capsys):
+    assert server_of(gathered("s3://b")) == (None, None)
+    assert "to use $AWS_ENDPOINT_URL, pass --aws-environment" in capsys.readouterr().err
+
+
 def test_environment_chooses_the_server_of_a_new_class(aws, capsys):
-    assert server_of(gathered("s3://b")) == ("https://any.example", "default")
+    assert server_of(gathered("s3://b", aws_environment=True)) == ("https://any.example", "default")
     assert "https://any.example from $AWS_ENDPOINT_URL" in capsys.readouterr().err
     aws.setenv("AWS_ENDPOINT_URL_S3", "https://s3.example")
     aws.setenv("AWS_REGION", "eu")
-    assert server_of(gathered("s3://b")) == ("https://s3.example", "eu")
+    assert server_of(gathered("s3://b", aws_environment=True)) == ("https://s3.example", "eu")
     aws.setenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "true")
-    assert server_of(gathered("s3://b")) == (None, "eu")
+    assert server_of(gathered("s3://b", aws_environment=True)) == (None, "eu")
 
 
 @pytest.mark.usefixtures("aws")
 def test_flags_win_over_the_environment():
-    assert server_of(gathered("s3://b", endpoint="http://h", option=["region=r"])) == ("http://h", "r")
-    assert server_of(gathered("s3://b", option=["endpoint=http://h"])) == ("http://h", "default")
+    assert server_of(gathered("s3://b", endpoint="http://h", option=["region=r"], aws_environment=True)) == (
+        "http://h",
+        "r",
+    )
+    assert server_of(gathered("s3://b", option=["endpoint=http://h"], aws_environment=True)) == ("http://h", "default")
 
 
 @pytest.mark.usefixtures("aws")
 @pytest.mark.parametrize("server", [{}, {"endpoint": "http://h", "region": "r"}])
 def test_environment_does_not_redirect_an_existing_class(server, capsys):
-    assert server_of(gathered("s3://b", {"access_key_id": "id", **server})) == server_of(server)
+    assert server_of(gathered("s3://b", {"access_key_id": "id", **server}, aws_environment=True)) == server_of(server)
     assert "$AWS_ENDPOINT_URL is ignored" in capsys.readouterr().err
 
 

@@ -17,11 +17,11 @@ test test-% run-tests: export TMPDIR := /var/tmp
 endif
 
 REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour compose-sequences nodes csi devices claims)
-PARTS ?= test-repetitions test-upgrades test-earlier-releases test-apps test-simulation test-sequences $(REFERENCE_PARTS) test-vm
+PARTS ?= test-repetitions test-upgrades test-automation test-earlier-releases test-apps test-simulation test-sequences $(REFERENCE_PARTS) test-vm
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
-.PHONY: test-earlier-releases test-apps test-simulation test-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
+.PHONY: test-automation test-earlier-releases test-apps test-simulation test-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
@@ -87,6 +87,9 @@ test-repetitions: setup-long
 test-upgrades: setup-long setup-reference
 	$(BIN)/pytest tests/reference/upgrade $(ARGS)
 
+test-automation: setup-long
+	$(BIN)/pytest tests/reference/automation $(ARGS)
+
 test-earlier-releases: setup-long
 	$(BIN)/python -m tests.reference.releases --jobs $(JOBS) $(ARGS)
 
@@ -123,7 +126,7 @@ test-reference-api: setup-reference
 	$(BIN)/python -m tests.reference $(ARGS)
 
 test-reference-suites: setup-long setup-reference
-	$(BIN)/pytest tests/reference --ignore=tests/reference/upgrade $(ARGS)
+	$(BIN)/pytest tests/reference --ignore=tests/reference/upgrade --ignore=tests/reference/automation $(ARGS)
 
 test-reference-cel test-reference-csi test-reference-devices test-reference-node: setup-reference
 	$(BIN)/python -m tests.reference.$(@:test-reference-%=%) $(ARGS)

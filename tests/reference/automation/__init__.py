@@ -1,0 +1,1 @@
+"""Automation scripts, written from the previous release's manual, on that release and on today's code."""

@@ -301,7 +301,8 @@ class TestTheNextUpgrade:
         shares.wait_for_writes()
         assert pods(cluster, "--all-namespaces") == before
 
-    def test_the_servers_share_a_process_again(self, cluster):
+    def test_a_restart_applies_the_single_process_again(self, cluster):
+        cluster.server("windlass restart")
         assert count_server_processes(cluster) == 1
 
     def test_the_open_file_has_every_line_once_its_pod_is_deleted(self, cluster, shares):

@@ -194,6 +194,12 @@ async def test_a_connection_that_arrives_after_the_close_is_closed(served):
         assert await asyncio.get_running_loop().sock_recv(connection, 1) == b""
 
 
+async def test_an_address_that_is_not_offered_is_reached_over_tcp(served, monkeypatch):
+    monkeypatch.setattr("windlass.client.transport.LOCAL_SERVERS", {})
+    seen = await seen_by_server(served.connect(served.old))
+    assert (seen["user"], seen["is_local"]) == ("ann", False)
+
+
 async def test_a_client_of_a_separate_process_uses_tcp(served, monkeypatch):
     monkeypatch.setattr("windlass.client.transport.PARTS", [])
     seen = await seen_by_server(served.connect(served.old))

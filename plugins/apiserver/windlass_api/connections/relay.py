@@ -98,9 +98,10 @@ class Relay:
             if message.type in (aiohttp.WSMsgType.BINARY, aiohttp.WSMsgType.TEXT):
                 await self._peer.send(message.data)
                 continue
-            code = self._backend.close_code or INTERNAL_ERROR
             if message.type is aiohttp.WSMsgType.CLOSE:
-                await self._peer.close(NORMAL if code in UNSENDABLE_CODES else code, str(message.extra or ""))
+                # Not `close_code`, which aiohttp replaces if the backend has disconnected before the reply.
+                code = message.data or NORMAL
+                await self._peer.close(INTERNAL_ERROR if code in UNSENDABLE_CODES else code, str(message.extra or ""))
             else:
                 await self._peer.close(INTERNAL_ERROR, "the backend disconnected")
             return

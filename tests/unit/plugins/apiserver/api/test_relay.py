@@ -50,10 +50,12 @@ async def run(client, backend, idle=60.0):
         await Relay(client.peer, backend, idle).run()
 
 
-@pytest.mark.parametrize(("code", "told"), [(1000, 1000), (1011, 1011), (1006, 1000), (4001, 4001)])
-async def test_a_backends_close_is_forwarded(ends, code, told):
+@pytest.mark.parametrize(("code", "told"), [(1000, 1000), (0, 1000), (1012, 1012), (1006, 1011), (4001, 4001)])
+@pytest.mark.parametrize("is_confirmed", [True, False])
+async def test_a_backends_close_is_forwarded(ends, code, told, is_confirmed):
+    """A stopping agent disconnects before its close is confirmed. kubectl would take the code 1000 for success."""
     client, backend = ends
-    backend.close_code = code
+    backend.close_code = code if is_confirmed else 1006
     backend.messages.put_nowait(aiohttp.WSMessage(aiohttp.WSMsgType.BINARY, b"last", None))
     backend.messages.put_nowait(aiohttp.WSMessage(aiohttp.WSMsgType.CLOSE, code, "bye"))
     await run(client, backend)

@@ -36,6 +36,9 @@ if TYPE_CHECKING:  # aiohttp is imported where it is used: many servers never ne
 DEFAULT_PORT = 10250
 CONNECT_TIMEOUT_SECONDS = 10.0
 PRECONNECT_SECONDS = 1.0
+CLIENT_EXIT_SECONDS = 0.02
+"""A handshake takes about 8 ms of CPU time in the two servers, which would delay a client that is exiting on the same
+CPU. kubectl needs longer than this to start again."""
 SPARE_SECONDS = 4.0
 """An agent closes an idle connection after five seconds."""
 MAX_ERROR_BYTES = 4096
@@ -77,7 +80,7 @@ class AgentConnections:
     """Opens requests and WebSockets to agents. Each uses its own connection.
 
     Scripts, `kubectl cp` and CI runners run one exec after another, and the TLS handshake is a third of the time until
-    a command starts. A WebSocket uses its connection up, so the next one is opened when it ends.
+    a command starts. A WebSocket uses its connection up, so the next one is opened soon after it ends.
     """
 
     def __init__(self, config: ApiConfig) -> None:
@@ -152,6 +155,7 @@ class AgentConnections:
             except (aiohttp.ClientError, OSError, TimeoutError) as error:
                 raise unreachable(node, url, error) from error
             yield opened
+        await asyncio.sleep(CLIENT_EXIT_SECONDS)
         await self._preconnect(node)
 
     async def _preconnect(self, node: Mapping[str, Any]) -> None:

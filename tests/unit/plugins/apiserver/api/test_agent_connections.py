@@ -1,5 +1,6 @@
 """A WebSocket to an agent uses the connection that was opened when the previous one ended."""
 
+import asyncio
 import ssl
 from collections import defaultdict
 
@@ -8,7 +9,7 @@ from aiohttp import web
 
 from windlass.api.config import ApiConfig
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
-from windlass_api.connections.agents import AgentConnections
+from windlass_api.connections.agents import CLIENT_EXIT_SECONDS, AgentConnections
 
 MODULE = "windlass_api.connections.agents"
 
@@ -75,6 +76,17 @@ async def test_the_next_websocket_needs_no_handshake(agents, run):
     await run("first")
     await run("second")
     assert list(agents.paths.values()) == [["/first"], ["/healthz", "/second"], ["/healthz"]]
+
+
+async def test_the_client_may_exit_before_the_next_handshake(agents, run, monkeypatch):
+    connections_before = {}
+
+    async def sleep(seconds):
+        connections_before[seconds] = len(agents.paths)
+
+    monkeypatch.setattr(asyncio, "sleep", sleep)
+    await run("first")
+    assert connections_before[CLIENT_EXIT_SECONDS] == 1
 
 
 async def test_another_node_gets_its_own_connection(agents, run):

@@ -128,7 +128,8 @@ class DockerEngine:
             raise RuntimeDriverError(f"Docker did not respond within {seconds:g} s", reason=UNAVAILABLE) from None
         except (aiohttp.ClientError, OSError) as error:
             self._api_version = ""  # the daemon may come back upgraded
-            raise RuntimeDriverError(f"Docker cannot be reached: {error}", reason=UNAVAILABLE) from error
+            cause = "its response broke off" if isinstance(error, aiohttp.ClientPayloadError) else error
+            raise RuntimeDriverError(f"Docker cannot be reached: {cause}", reason=UNAVAILABLE) from error
 
     def _open_session(self, *, fresh: bool = False) -> aiohttp.ClientSession:
         if fresh not in self._sessions:

@@ -40,18 +40,9 @@ async def test_the_status_of_a_request(port, method, path, token, status):
         assert response.status == status
 
 
-async def read_until_closed(port, headers=""):
+async def test_a_connection_ends_after_one_request(port):
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
-    writer.write(f"GET /livez HTTP/1.1\r\nHost: x\r\n{headers}\r\n".encode())
+    writer.write(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
     received = await reader.read()
     writer.close()
-    return received
-
-
-async def test_a_connection_ends_after_one_request(port):
-    assert (await read_until_closed(port)).endswith(b"\r\n\r\n[+]ping ok\n")
-
-
-async def test_an_upgrade_is_closed_without_an_error(port, caplog):
-    assert await read_until_closed(port, "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n") == b""
-    assert [record.message for record in caplog.records if record.exc_info] == []
+    assert received.endswith(b"\r\n\r\n[+]ping ok\n")

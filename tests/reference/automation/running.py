@@ -30,6 +30,7 @@ class Release:
     """`programs` is the directory with the release's `windlass` and `python`."""
 
     def __init__(self, programs, directory):
+        self._command = programs / "windlass"
         self._directory = directory
         self._environment = os.environ | {
             "PATH": f"{programs}:{os.environ['PATH']}",
@@ -55,7 +56,8 @@ class Release:
                 self._windlass("down", "--purge")
 
     def _windlass(self, *arguments):
-        outcome = self._run(["windlass", *arguments], self._directory / arguments[0])
+        """Run the command by its path. If it is broken, a search of the PATH could find another release's."""
+        outcome = self._run([self._command, *arguments], self._directory / arguments[0])
         assert outcome.exit_code == 0, outcome.messages
 
     def _run_script(self, script):

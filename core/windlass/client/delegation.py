@@ -32,6 +32,7 @@ class DelegatedAccess:
         self._clock = clock
         self._allowed_until: dict[bytes, float] = {}
         self._reviewing = 0
+        self._reviewed_with: object = None
 
     async def check(self, authorization: str, attributes: Obj) -> None:
         """Check an Authorization header against `resourceAttributes` or `nonResourceAttributes`.
@@ -41,6 +42,9 @@ class DelegatedAccess:
         scheme, _, token = authorization.partition(" ")
         if scheme.lower() != "bearer" or not token.strip() or not token.isascii():
             raise UnauthorizedError("a bearer token is required")
+        if self._tls_context() is not self._reviewed_with:  # a CA may have been dropped, and with it a token key
+            self._reviewed_with = self._tls_context()
+            self._allowed_until.clear()
         key = hashlib.sha256(orjson.dumps([token, attributes])).digest()
         if self._allowed_until.get(key, float("-inf")) > self._clock.monotonic():
             return
@@ -54,6 +58,11 @@ class DelegatedAccess:
         if len(self._allowed_until) >= MAX_CACHED:
             self._allowed_until.clear()
         self._allowed_until[key] = self._clock.monotonic() + ALLOWED_SECONDS
+
+    def _tls_context(self) -> object:
+        """Return the client's TLS context, which is replaced when its certificates change."""
+        reloader = getattr(self._client.transport, "reloader", None)
+        return reloader.current if reloader else None
 
     async def _review(self, token: str, attributes: Obj) -> None:
         identity = await self._status(TOKEN_REVIEWS, "TokenReview", {"token": token})

@@ -1,5 +1,7 @@
 """Other servers let the API server check the tokens of their clients."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from windlass.client.delegation import ALLOWED_SECONDS, DelegatedAccess
@@ -13,6 +15,7 @@ USER = {"username": "prometheus", "uid": "u", "groups": ["monitoring"]}
 class Reviews:
     def __init__(self):
         self.allowed, self.specs = True, []
+        self.transport = SimpleNamespace(reloader=SimpleNamespace(current="both CAs"))
 
     async def create(self, _resource, review):
         self.specs.append(spec := review["spec"])
@@ -32,6 +35,16 @@ async def test_a_permission_is_reused_for_a_while_and_only_for_the_same_request(
         await access.check("Bearer good", {"nonResourceAttributes": {"verb": "get", "path": "/metrics"}})
     await clock.advance(ALLOWED_SECONDS)
     with pytest.raises(ForbiddenError, match='"prometheus" cannot get resource "nodes/metrics"'):
+        await access.check("Bearer good", METRICS)
+
+
+async def test_a_token_is_reviewed_again_once_the_certificates_have_changed():
+    api = Reviews()
+    access = DelegatedAccess(api, FakeClock())
+    await access.check("Bearer good", METRICS)
+    api.allowed = False
+    api.transport.reloader.current = "only the new CA"
+    with pytest.raises(ForbiddenError):
         await access.check("Bearer good", METRICS)
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from windlass.cli.local.cluster import LOOPBACK, SERVICE_CIDR
-from windlass.cli.local.preflight import is_port_free
+from windlass.cli.local.preflight import is_local_address, is_port_free
 from windlass.errors import ConfigError
 from windlass.plugin.hostfs.packages import install_command, install_hint
 from windlass.plugin.hostfs.privileges import Ability, can, lacking
@@ -78,6 +78,9 @@ def check_ports(cluster: Cluster | None, running: Collection[str]) -> Finding:
     port = cluster.port if cluster else API_PORT
     if "apiserver" in running:
         return Finding(Level.OK, "ports", f"the API server listens on {address}:{port}")
+    if not is_local_address(address):
+        fix = "run `windlass up --node-ip ADDRESS` with one of its addresses"
+        return Finding(Level.FAILED, "ports", f"this machine no longer has the Node address {address}", fix)
     if not is_port_free(address, port):
         fix = f"stop the program that `ss -ltnp sport = {port}` shows, or run `windlass up --port PORT`"
         return Finding(Level.FAILED, "ports", f"{address}:{port} is not available", fix)

@@ -81,6 +81,12 @@ def test_a_port_in_use_fails_unless_the_api_server_has_it():
         assert network.check_ports(cluster, {"apiserver"}).level is Level.OK
 
 
+def test_a_lost_node_address_is_not_taken_for_a_port_in_use(monkeypatch):
+    monkeypatch.setattr(network, "is_local_address", lambda _: False)
+    finding = network.check_ports(Cluster("sqlite", "docker", 6443, "n1", "192.0.2.10", ""), ())
+    assert (finding.level, finding.detail) == (Level.FAILED, "this machine no longer has the Node address 192.0.2.10")
+
+
 def test_a_machine_without_name_servers_gets_a_warning(monkeypatch):
     monkeypatch.setattr(host_network, "RESOLVER_FILES", ())
     assert network.check_dns().level is Level.WARNING

@@ -6,6 +6,7 @@ services:
     init: true
     restart: unless-stopped
     volumes: [carts:/data]
+    deploy: {placement: {constraints: [node.hostname == server]}}  # only its Docker has the image
 
 volumes:
   carts:

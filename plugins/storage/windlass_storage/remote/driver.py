@@ -243,7 +243,7 @@ class RemoteDriver:
             return UnsentWrites()
         with driver_errors():
             unsent = await asyncio.to_thread(service.unsent_writes, mount)
-            if unsent.waiting and await asyncio.to_thread(service.uploads_after_close, mount):
+            if len(unsent.waiting) > 0 and await asyncio.to_thread(service.uploads_after_close, mount):
                 unsent = await _after_write_back(service, mount, unsent)
         if unsent.set_aside:
             self._may_have_unsent = True

@@ -1,57 +1,111 @@
-"""The manager's `/livez`, `/readyz` and `/metrics`."""
+"""The manager's `/livez`, `/readyz` and `/metrics`.
 
+Each connection carries one request without a body, because its deadline could interrupt a later one. That needs no web
+framework, and the smallest would take 2 MB.
+"""
+
+import asyncio
+import io
 import socket
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing, suppress
+from email.message import Message
+from functools import partial
+from http import HTTPStatus
+from http.client import HTTPException, parse_headers, responses
+from typing import NamedTuple
+from urllib.parse import urlsplit
 
-from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
 from windlass.certificates import Reloader
 from windlass.client.delegation import DelegatedAccess
 from windlass.errors import ApiError
+from windlass.logs import get_logger
 from windlass.serving.acceptor import Acceptor
 from windlass.serving.process_metrics import ProcessMetrics
 
 Check = Callable[[], Awaitable[str] | str]
 """Returns the reason why a check fails, or '' if it passes."""
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 READ_METRICS = {"nonResourceAttributes": {"verb": "get", "path": "/metrics"}}
+log = get_logger(__name__)
 
 
-def _checks_handler(checks: Mapping[str, Check]) -> Handler:
-    async def handle(_request: web.Request) -> web.Response:
-        lines = []
-        failed = False
-        for name, check in checks.items():
-            result = check()
-            reason = result if isinstance(result, str) else await result
-            lines.append(f"[-]{name} failed: {reason}" if reason else f"[+]{name} ok")
-            failed = failed or bool(reason)
-        return web.Response(text="\n".join(lines) + "\n", status=503 if failed else 200)
+class Page(NamedTuple):
+    """A response."""
 
-    return handle
+    status: int
+    body: bytes
+    content_type: str = "text/plain; charset=utf-8"
 
-
-def _metrics_handler(access: DelegatedAccess | None) -> Handler:
-    async def handle(request: web.Request) -> web.Response:
-        try:
-            if access is not None:
-                await access.check(request.headers.get("Authorization", ""), READ_METRICS)
-        except ApiError as error:
-            return web.Response(text=f"{error.message}\n", status=error.code)
-        return web.Response(body=generate_latest(ProcessMetrics()), headers={"Content-Type": CONTENT_TYPE_LATEST})
-
-    return handle
+    def head(self) -> bytes:
+        """Return the status line and the headers."""
+        lines = (
+            f"HTTP/1.1 {self.status:d} {responses.get(self.status, '')}",
+            f"Content-Type: {self.content_type}",
+            f"Content-Length: {len(self.body)}",
+            "Allow: GET,HEAD",
+            "Connection: close",
+        )
+        return "\r\n".join([*lines, "\r\n"]).encode()
 
 
-@web.middleware
-async def _one_request(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Close the connection after the response. Its deadline could otherwise interrupt a later request."""
-    response = await handler(request)
-    response.force_close()
-    return response
+Handler = Callable[[Message], Awaitable[Page]]
+"""Takes a request's headers."""
+
+
+def _error_page(status: HTTPStatus) -> Page:
+    return Page(status, f"{status:d}: {status.phrase}".encode())
+
+
+async def _run_checks(checks: Mapping[str, Check], _headers: Message) -> Page:
+    lines = []
+    failed = False
+    for name, check in checks.items():
+        result = check()
+        reason = result if isinstance(result, str) else await result
+        lines.append(f"[-]{name} failed: {reason}" if reason else f"[+]{name} ok")
+        failed = failed or bool(reason)
+    text = "\n".join(lines) + "\n"
+    return Page(HTTPStatus.SERVICE_UNAVAILABLE if failed else HTTPStatus.OK, text.encode())
+
+
+async def _read_metrics(access: DelegatedAccess | None, headers: Message) -> Page:
+    try:
+        if access is not None:
+            await access.check(headers.get("Authorization", ""), READ_METRICS)
+    except ApiError as error:
+        return Page(error.code, f"{error.message}\n".encode())
+    return Page(HTTPStatus.OK, generate_latest(ProcessMetrics()), CONTENT_TYPE_LATEST)
+
+
+async def _page_for(handlers: Mapping[str, Handler], head: bytes) -> Page:
+    request = io.BytesIO(head)
+    try:
+        method, target, _version = request.readline().decode("ascii").split()
+        path = urlsplit(target).path
+        headers = parse_headers(request)
+    except (ValueError, HTTPException):
+        return _error_page(HTTPStatus.BAD_REQUEST)
+    if path not in handlers:
+        return _error_page(HTTPStatus.NOT_FOUND)
+    if method not in ("GET", "HEAD"):
+        return _error_page(HTTPStatus.METHOD_NOT_ALLOWED)
+    try:
+        return await handlers[path](headers)
+    except Exception:  # a plugin's collector, for example
+        log.exception("probe_failed", path=path)
+        return _error_page(HTTPStatus.INTERNAL_SERVER_ERROR)
+
+
+async def _serve(handlers: Mapping[str, Handler], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Respond to one request. A client that leaves, or sends over 64 KiB of headers, gets no response."""
+    with closing(writer), suppress(OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+        head = await reader.readuntil(b"\r\n\r\n")
+        page = await _page_for(handlers, head)
+        if not writer.is_closing():  # uvloop would raise
+            writer.write(page.head() if head.startswith(b"HEAD ") else page.head() + page.body)
 
 
 @asynccontextmanager
@@ -64,19 +118,18 @@ async def serve_probes(
     access: DelegatedAccess | None = None,
 ) -> AsyncIterator[int]:
     """Serve until the context ends, and yield the port. With `access`, `/metrics` requires a token."""
-    app = web.Application(middlewares=[_one_request])
-    app.router.add_get("/livez", _checks_handler(live))
-    app.router.add_get("/healthz", _checks_handler(live))
-    app.router.add_get("/readyz", _checks_handler(ready))
-    app.router.add_get("/metrics", _metrics_handler(access))
-    runner = web.AppRunner(app, access_log=None)
-    await runner.setup()
-    assert runner.server is not None
-    new_protocol = runner.server
-    acceptor = Acceptor([listener], tls, lambda _link: new_protocol())
+    handlers = {
+        "/livez": partial(_run_checks, live),
+        "/healthz": partial(_run_checks, live),
+        "/readyz": partial(_run_checks, ready),
+        "/metrics": partial(_read_metrics, access),
+    }
+    serve = partial(_serve, handlers)
+    acceptor = Acceptor([listener], tls, lambda _link: asyncio.StreamReaderProtocol(asyncio.StreamReader(), serve))
     try:
         yield int(listener.getsockname()[1])
     finally:
         acceptor.close()
         listener.close()
-        await runner.cleanup()
+        for link in acceptor.links:
+            link.abort()

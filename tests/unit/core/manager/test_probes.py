@@ -1,6 +1,7 @@
 """The manager's pages for probes and Prometheus, besides the checks in `test_supervision.py`."""
 
 import asyncio
+from contextlib import closing, suppress
 
 import aiohttp
 import pytest
@@ -18,7 +19,9 @@ class OneToken:
 
 @pytest.fixture
 async def port():
-    async with serve_probes(bind("127.0.0.1", 0), live={"ping": lambda: ""}, ready={}, access=OneToken()) as port:
+    async with serve_probes(
+        bind("127.0.0.1", 0), live={"ping": lambda: ""}, ready={"broken": lambda: 1 / 0}, access=OneToken()
+    ) as port:
         yield port
 
 
@@ -28,6 +31,7 @@ async def port():
         ("GET", "/healthz?verbose", "", 200),
         ("HEAD", "/livez", "", 200),
         ("POST", "/livez", "", 405),
+        ("GET", "/readyz", "", 500),
         ("GET", "/other", "", 404),
         ("GET", "/metrics", "", 401),
         ("GET", "/metrics", "wrong", 401),
@@ -40,9 +44,30 @@ async def test_the_status_of_a_request(port, method, path, token, status):
         assert response.status == status
 
 
-async def test_a_connection_ends_after_one_request(port):
+async def response_to(port, request):
+    """Return all that the server sends until it closes the connection."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
-    writer.write(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
-    received = await reader.read()
-    writer.close()
-    assert received.endswith(b"\r\n\r\n[+]ping ok\n")
+    with closing(writer), suppress(ConnectionError):
+        writer.write(request)
+        return await reader.read()
+    return b""
+
+
+@pytest.mark.parametrize(
+    ("request_line", "body"),
+    [
+        (b"GET /livez HTTP/1.1", b"[+]ping ok\n"),
+        (b"GET /livez HTTP/1.0", b"[+]ping ok\n"),
+        (b"HEAD /livez HTTP/1.1", b""),
+        (b"GET /livez", b"400: Bad Request"),
+        (b"GET /\xff HTTP/1.1", b"400: Bad Request"),
+        (b"GET //[ HTTP/1.1", b"400: Bad Request"),
+    ],
+)
+async def test_a_connection_ends_after_one_response(port, request_line, body):
+    response = await response_to(port, request_line + b"\r\nHost: x\r\n\r\n")
+    assert response.split(b"\r\n\r\n")[1] == body
+
+
+async def test_endless_headers_end_the_connection(port):
+    assert await response_to(port, b"GET /livez HTTP/1.1\r\nX: " + b"x" * 100_000) == b""

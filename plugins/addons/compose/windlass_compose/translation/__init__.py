@@ -6,7 +6,8 @@ the specification. The manifests are plain Kubernetes objects. What Kubernetes c
 
 To support a new key:
 
-1. Mark it as obeyed in `keys.py`, translate it in its aspect's module, and add it to `EVERYTHING` in `test_keys.py`.
+1. Mark it as obeyed in `keys.py`, translate it in its aspect's module, and add it to `EVERYTHING` in
+   `tests/unit/plugins/addons/compose/test_keys.py`.
 2. If it changes a pod's template, apply it only from the latest `Edition` (`inputs.py`) on, by testing `draft.edition`.
    Add an edition if the latest has been released. `selinux.py` shows the warning for a service of an earlier one.
 3. Test the earlier edition too, because the recordings of releases cover only their own keys. Run `make docs`.

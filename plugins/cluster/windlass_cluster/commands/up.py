@@ -151,7 +151,7 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
 @click.option(
     "--single-process/--no-single-process",
     default=False,
-    help="Run the API server, the manager and the host agent in one process, which needs about 100 MB less memory.",
+    help="Run the API server, the manager and the host agent in one process, which needs about 90 MB less memory.",
 )
 @click.option(
     "--ingress",

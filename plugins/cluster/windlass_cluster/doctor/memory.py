@@ -28,5 +28,5 @@ def check_memory(cluster: Cluster | None) -> Finding | None:
     if total > SMALL_BYTES:
         return None
     command = "up" if cluster is None else "restart"
-    fix = f"`windlass {command} --single-process` leaves about 100 MB more for pods"
+    fix = f"`windlass {command} --single-process` leaves about 90 MB more for pods"
     return Finding(Level.WARNING, "memory", f"this machine has only {total >> 20} MiB of memory", fix)

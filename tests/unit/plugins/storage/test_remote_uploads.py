@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from windlass_storage.remote.filesystem import uploads as uploads_module
-from windlass_storage.remote.filesystem.inodes import ROOT
+from windlass_storage.remote.filesystem.inodes import ROOT, Directory
 from windlass_storage.remote.filesystem.operations import Operations
-from windlass_storage.remote.filesystem.server import Version
+from windlass_storage.remote.filesystem.server import Entry, Version
 from windlass_storage.remote.filesystem.spool import Spool
 from windlass_storage.remote.filesystem.tree import Tree
 from windlass_storage.remote.filesystem.uploads import Uploads
@@ -120,6 +120,34 @@ def test_file_that_was_set_aside_takes_no_more_writes(mount):
             call(mount.handle)
         assert raised.value.errno == errno.ESTALE
     assert mount.spool.paths_set_aside() == ["log"]
+
+
+def test_lookup_finds_the_servers_version_of_a_file_that_is_set_aside_meanwhile(mount):
+    mount.server.is_full = True
+    mount.write(b"ours")
+    mount.operations.release(mount.handle)
+    mount.server.files["log"] = b"theirs"
+
+    def list_and_set_aside(_path):
+        mount.uploads.send_due()
+        return {"log": Entry(False, *mount.server.version("log"))}
+
+    mount.server.list = list_and_set_aside
+    found = mount.operations.lookup(ROOT, "log")
+    assert mount.spool.paths_set_aside() == ["log"]
+    assert found.size == len(b"theirs")
+
+
+def test_directory_of_another_node_takes_the_name_of_a_file_that_is_set_aside(mount):
+    def reject(*_, **__):
+        raise IsADirectoryError(errno.EISDIR, "another node has created a directory")
+
+    root = mount.file.parent
+    mount.server.upload = reject
+    with pytest.raises(IsADirectoryError):
+        mount.operations.flush(mount.handle)
+    assert mount.spool.paths_set_aside() == ["log"]
+    assert isinstance(root.children["log"], Directory)
 
 
 def test_file_that_is_missing_only_while_it_is_replaced_is_not_set_aside(mount, monkeypatch):

@@ -118,6 +118,19 @@ class Tree:
                 if isinstance(inode, Directory):
                     parent.removed |= {inode.name}
 
+    def give_way(self, file: File, theirs: Version | Directory | None) -> None:
+        """Give a file's name to what the server has there. It is one step, so that no lookup finds the name missing."""
+        with self._mutex:
+            parent = file.parent
+            if parent is None:
+                return
+            parent.valid_until = 0.0
+            if theirs is None or parent.children.get(file.name) is not file:
+                self.detach(file)
+                return
+            successor = theirs if isinstance(theirs, Directory) else _file(theirs, valid_until=0.0)
+            self.attach(successor, parent, file.name)
+
     def note_stored(self, file: File) -> None:
         """Record that the server has just got a file, and with it every directory above."""
         with self._mutex:

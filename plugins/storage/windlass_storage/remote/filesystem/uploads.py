@@ -167,14 +167,14 @@ class Uploads:
             if file.writers and not is_awaited:  # its program will decide, by closing it
                 self._due[file] = time.monotonic() + WRITE_BACK_SECONDS
                 return
-            self._set_aside(file)
+            self._set_aside(file, current)
             raise OSError(errno.ESTALE, "another node has changed or deleted it")
         self._rebase(file, current)
         os.utime(file.descriptor, ns=(file.mtime_ns, file.mtime_ns))
         try:
             self._server.upload(file.content, path, is_new=current is None, on_deleted=lambda: self._rebase(file, None))
         except IsADirectoryError:
-            self._set_aside(file)
+            self._set_aside(file, Directory())
             raise
         file.stored = Version(file.size, file.mtime_ns)
         file.is_stored_exact = False
@@ -234,14 +234,12 @@ class Uploads:
         if _record(file).base != version:
             self._save(file, _record(file)._replace(base=version))
 
-    def _set_aside(self, file: File) -> None:
+    def _set_aside(self, file: File, theirs: Version | Directory | None) -> None:
         self._spool.set_aside(file.content, _record(file))
         file.record = None
         file.is_set_aside = True
         del self._due[file]
-        if file.parent is not None:
-            file.parent.valid_until = 0.0
-        self._tree.detach(file)
+        self._tree.give_way(file, theirs)
 
     # -- records
 

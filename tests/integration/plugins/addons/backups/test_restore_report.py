@@ -31,6 +31,7 @@ def test_workloads_are_listed_with_the_cause_of_each_failure(windlass_cluster, c
         pod_manifest("bare"),
         pod_manifest("ended", restartPolicy="Never"),
     )
+    cluster.wait_for("pods", "ended", lambda pod: pod["status"]["phase"] == "Running")
     cluster.finish_pod("ended")
     assert cluster.run(lambda client: restored_workloads.follow_workloads(client, 60))
     running = ["deployment default/web: runs, 2 of 2 pods are ready", "pod default/bare: runs, 1 of 1 pods are ready"]

@@ -23,7 +23,7 @@ class Outcome:
 def run_and_disconnect(command, way, wait, then=lambda: None, **options):
     """Start a program, call `wait`, disconnect it, call `then`, and return the `Outcome`.
 
-    `way` is one of the `WAYS`, or "shared pipe" for `2>&1 | head`.
+    `way` is one of the `WAYS`, or "shared pipe" for `ssh HOST 'COMMAND 2>&1'`.
     """
     with ExitStack() as stack:
         ours = stack.enter_context(ExitStack())

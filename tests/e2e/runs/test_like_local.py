@@ -164,8 +164,11 @@ def test_a_reader_that_exits_cancels_the_run_with_a_message(user, endless):
     assert "cancelled, and the reader of its output has exited" in outcome.remaining
 
 
-def test_a_reader_of_both_streams_that_exits_cancels_the_run(user, endless):
+def test_a_run_continues_after_a_connection_with_merged_streams_is_lost(user, endless, tmp_path):
     outcome = run_and_disconnect([*user.run, "sh", "job.sh"], "shared pipe", user.running_pod, **endless)
     assert outcome.exit_code == 141
-    listed = subprocess.check_output([*user.windlass, "runs"], text=True, timeout=TIMEOUT_SECONDS, **endless)
-    assert "cancelled" in listed.splitlines()[-1].lower()
+    pod = user.running_pod()["metadata"]
+    attach = [*user.windlass, "runs", "attach", pod["labels"]["windlass.dev/run"]]
+    for command in ([*user.windlass, "exec", pod["name"], "--", "touch", "/tmp/go"], attach):
+        subprocess.run(command, check=True, capture_output=True, timeout=TIMEOUT_SECONDS, **endless)
+    assert (tmp_path / "model").read_text() == "weights\n"

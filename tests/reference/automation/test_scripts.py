@@ -3,6 +3,7 @@
 import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from itertools import zip_longest
 from pathlib import Path
 
 import pytest
@@ -20,6 +21,11 @@ pytestmark = [
     unavailable_if(not shutil.which("jq"), "needs Debian package jq"),
     pytest.mark.parametrize("script", SCRIPTS),
 ]
+CORRECTED = {
+    # `2>&1 | head` cannot be told from a lost connection, which must not cancel a run and lose its work.
+    "run_streams.sh": [("  | Cancelled", "  | Running")],
+}
+"""By script, each line that differs on purpose: on the previous release, and today."""
 
 
 @pytest.fixture(scope="module")
@@ -41,4 +47,6 @@ def test_the_script_succeeds(outcomes, release, script):
 
 
 def test_both_releases_behave_the_same(outcomes, script):
-    assert outcomes["today"][script].observations == outcomes["previous"][script].observations
+    pairs = zip_longest(outcomes["previous"][script].observations, outcomes["today"][script].observations)
+    differences = [(previous, today) for previous, today in pairs if previous != today]
+    assert differences == CORRECTED.get(script, [])

@@ -2,6 +2,7 @@
 
 import asyncio
 import signal
+import sys
 from collections.abc import Iterable, Sequence
 from functools import partial
 from pathlib import Path
@@ -10,7 +11,7 @@ from windlass import ForbiddenError, Obj, WindlassError
 from windlass.aio import first
 from windlass.apis.resources import PODS
 from windlass.client import Client
-from windlass.commands import Scope
+from windlass.commands import Scope, is_disconnected
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_run import fallback, names, output, retention, states
 from windlass_run.launching import Layout, layout_of
@@ -18,12 +19,15 @@ from windlass_run.programs import Report
 from windlass_run.relay import Relay
 from windlass_run.results import Result
 from windlass_run.sessions import Session, report
-from windlass_run.streams.printing import are_merged, has_lost_connection
+from windlass_run.streams.printing import are_merged
 from windlass_run.submission import cancel
 from windlass_run.watching import Watcher
 from windlass_run.workdir.delivery import Delivery
 from windlass_run.workdir.places import places_in
 from windlass_run.workdir.records import Record
+
+DISCONNECT_SECONDS = 0.5
+"""sshd closes the streams one after the other."""
 
 
 def session_of(scope: Scope, job: Obj, directory: Path | None, reporter: Report = report) -> Session:
@@ -80,7 +84,8 @@ class LaunchedSession(Session):
 
         async def stop_at_closed_pipe() -> None:
             await self.relay.pipe_closed.wait()
-            if not cancels or await asyncio.to_thread(has_lost_connection):
+            # A reader such as `head` leaves standard error open. A lost connection closes both.
+            if not cancels or await asyncio.to_thread(is_disconnected, sys.stderr, DISCONNECT_SECONDS):
                 raise BrokenPipeError
             await cancel(client, self._job)  # a local program would get SIGPIPE
             await asyncio.Event().wait()

@@ -18,8 +18,10 @@ prints '1000 /work set passed hidden .' \
   'MINE=passed OTHER=no run -e A=set -e MINE --secret tokens sh -c "echo \$(id -u) \$PWD \$A \$MINE \$TOKEN \$OTHER."'
 prints $'a\nb' 'printf "a\nb\n" | while read -r item; do run echo "$item"; done'
 prints $'y\n141 0' 'run yes | head -1; echo "${PIPESTATUS[*]}"'
-prints $'y\n141 0' 'run -q sh -c "while echo y; do sleep 0.2; done" 2>&1 | grep -m1 -x y; echo "${PIPESTATUS[*]}"'
 prints Cancelled 'windlass runs | tail -1 | awk "{print \$2}"'
+prints $'y\n141 0' 'run -q sh -c "while echo y; do sleep 0.2; done" 2>&1 | grep -m1 -x y; echo "${PIPESTATUS[*]}"'
+shows 'windlass runs | tail -1 | awk "{print \$2}"'
+windlass runs | awk '$2 == "Running" {print $1}' | xargs -r windlass runs cancel >&2
 
 echo input >given.txt
 echo old >obsolete.txt

@@ -4,20 +4,15 @@ import codecs
 import os
 import re
 import select
-import stat
-import sys
 from contextlib import suppress
 
 from windlass import WindlassError
-from windlass.commands import is_disconnected
 
 DESCRIPTORS = {"stdout": 1, "stderr": 2}
 SEQUENCE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 """Colours and cursor movements."""
 CONTROL = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 MAX_LINE_BYTES = 16 << 20
-DISCONNECT_SECONDS = 0.5
-"""sshd closes the streams one after the other."""
 
 
 def are_merged() -> bool:
@@ -25,17 +20,6 @@ def are_merged() -> bool:
     with suppress(OSError):
         return os.path.sameopenfile(1, 2) and not os.path.samestat(os.fstat(1), os.stat(os.devnull))  # noqa: PTH116
     return False
-
-
-def has_lost_connection() -> bool:
-    """Return whether standard output was closed by a lost connection, and not by a reader that has exited. Blocks.
-
-    A connection has either a terminal, or a pipe or socket for each stream, and closes both. A reader such as `head`
-    leaves standard error open, or with `2>&1` has both streams in one pipe.
-    """
-    if are_merged() and not stat.S_ISCHR(os.fstat(1).st_mode):  # a terminal that has hung up fails `isatty`
-        return False
-    return is_disconnected(sys.stderr, DISCONNECT_SECONDS)
 
 
 class Printer:

@@ -24,6 +24,7 @@ from servers import ROUNDS, clean_up_on_sigterm
 from tests.reference.node.images import BUSYBOX
 from tests.reference.node.nodes import import_images
 from tests.support.cluster import Cluster
+from tests.support.waiting import wait_until
 from windlass.plugin.hostfs.privileges import Ability, can, lacking
 from windlass.testing.netns import private_network
 
@@ -87,6 +88,13 @@ def cpu_ms(program, arguments, kubeconfig):
     return (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) * 1000
 
 
+def has_metrics(windlass, kubeconfig):
+    """Return whether `top` lists every pod. A new pod has no metrics until the node's next sample."""
+    command = [windlass, "top", "pods", "--no-headers", "--kubeconfig", kubeconfig]
+    listed = subprocess.run(command, capture_output=True, check=False).stdout
+    return len(listed.splitlines()) == PODS
+
+
 @contextmanager
 def cluster(windlass):
     """Run a cluster with the objects that the commands need, and yield its kubeconfig."""
@@ -105,6 +113,7 @@ def cluster(windlass):
         (home / "secret.yaml").write_text(SECRET)
         for name in ("single.json", "empty.yaml", "idle.yaml", "web.yaml --wait"):
             cpu_ms(windlass, f"apply -f {name}", kubeconfig)
+        wait_until(lambda: has_metrics(windlass, kubeconfig), 60)
         yield kubeconfig
 
 

@@ -5,7 +5,7 @@ the caller's identity. `api_services.py` checks the availability of those server
 """
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import falcon.asgi
@@ -57,6 +57,8 @@ class Aggregation:
         self._seen = (-1, -1)
         self._remote: dict[GroupVersion, ObjView] = {}
         self._availability: dict[GroupVersion, Availability] = {}
+        self.check: Callable[[ObjView], Awaitable[Availability]] | None = None
+        """The controller's check of an APIService, for a request that arrives before the controller's next pass."""
 
     def remote(self) -> Mapping[GroupVersion, ObjView]:
         """Return the APIServices of remote group versions."""
@@ -93,6 +95,9 @@ class Aggregation:
         key = (parts[2], parts[3]) if len(parts) > 3 and parts[1] == "apis" else ("", "")
         if key not in remote:
             return
+        if key not in self._availability and self.check is not None:
+            # A client that has used a version expects it in discovery, which has it only after a check.
+            self.record(key, await self.check(remote[key]))
         found = self._availability.get(key)
         if found is not None and found.resources is None:
             raise UnavailableError(f"the server of {'/'.join(key)} is not available: {found.reason}: {found.message}")

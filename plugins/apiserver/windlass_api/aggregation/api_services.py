@@ -68,6 +68,7 @@ class ApiServiceController:
         self._settings = Reloader(lambda: authorities, partial(own_settings, config.agent_ca, config.front_proxy))
         self._checks: dict[str, _Check] = {}
         self.metrics = AvailabilityMetrics()
+        aggregation.check = self._check
 
     async def run(self) -> None:
         """Reconcile every second until cancelled."""

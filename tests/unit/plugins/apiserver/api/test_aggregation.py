@@ -1,6 +1,7 @@
 """What the API server says to and of the servers of aggregated APIs."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,6 +13,7 @@ from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend, CacheReader
 from windlass.serving.links import StreamAbortedError
 from windlass.testing.kinds import builtin_scheme
+from windlass_api.aggregation import api_services
 from windlass_api.aggregation.aggregation import Aggregation, Availability
 from windlass_api.aggregation.api_services import ApiServiceController
 from windlass_api.aggregation.front_proxy import identity_headers, merged_settings, own_settings
@@ -146,6 +148,27 @@ async def test_a_server_that_vanishes_during_its_check_is_unavailable(upkeep, ag
     found = await upkeep._discover(api_service("example.com"))
     assert found.reason == "FailedDiscoveryCheck"
     assert found.message.endswith("the response is truncated: connection lost")
+
+
+async def test_a_version_is_in_discovery_before_its_first_request_is_forwarded(api, upkeep, aggregation, monkeypatch):
+    freshness = {}
+
+    async def send_resources(send):
+        await send(b'{"resources": []}')
+
+    async def forward(_service, request):
+        (version,) = aggregation.remote_versions()
+        freshness[request.path] = version.document["freshness"]
+        return Stream(send_resources, "application/json")
+
+    monkeypatch.setattr(aggregation, "forward", forward)
+    monkeypatch.setattr(api_services, "address_of", lambda *_: "192.0.2.1:443")
+    monkeypatch.setattr("windlass_api.aggregation.aggregation.respond", lambda *_: None)
+    await api.ok("POST", SERVICES, api_service("x.example.org"))
+    await api.get(SERVICES)
+    request = SimpleNamespace(path="/apis/x.example.org/v1/cones", needs_timeout=True)
+    await aggregation.process_request(request, SimpleNamespace())
+    assert freshness[request.path] == "Current"
 
 
 async def test_an_unavailable_api_has_series_until_it_is_deleted(api, upkeep):

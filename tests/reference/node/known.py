@@ -26,6 +26,8 @@ KNOWN = (
     Known("UTS namespace", "docker", r"security/namespaces", r'only K: "uts'),
     Known("Small memory limits", "docker", r"security/limits/tiny-memory", r""),
     Known("Image pulls", "process", r"lifecycle/image/always-pulled", r""),
+    # Docker gets the scenarios' images with `docker load`, so they do not count as imported there.
+    Known("Failed image pulls", "containerd", r"lifecycle/image/always-pulled", r""),
 )
 KUBELET_RACES = (Known("Lost exit code", "kubernetes", r"volumes/evicted/", r"failed: .*main\.ContainerStatusUnknown"),)
 """Where the real node can differ from its own recording, but Windlass must not."""

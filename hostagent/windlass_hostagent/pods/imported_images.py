@@ -12,7 +12,7 @@ import asyncio
 import json
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -40,10 +40,22 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class _Entry:
-    """`version` is what the cluster had when the image arrived, or None if unknown. `ids` has its ID by runtime."""
+    """`version` is what the cluster had when the image arrived, or None if unknown. `ids` has its ID by runtime.
+
+    `released` has the image's other imported names that were deleted. The runtime keeps them until this one is too.
+    """
 
     version: str | None
     ids: Sequence[str]
+    released: Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Deletion:
+    """`kept_because` is empty if the runtime no longer has the image. `other_names` are those that it waits for."""
+
+    kept_because: str
+    other_names: Sequence[str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +102,7 @@ class ImportedImages:
         """Note that the cluster had no copy of the other images, so that a later one replaces them."""
         for name, entry in list((await self._read()).items()):
             if entry.version is None and name not in offered:
-                await self._write(name, _Entry("", entry.ids))
+                await self._write(name, replace(entry, version=""))
 
     async def names(self) -> set[str]:
         """Return the normalized names of the imported images. One without a name is called by its ID."""
@@ -108,26 +120,44 @@ class ImportedImages:
         for name in map(normal_name, names):
             await self._record(name, None if listed is None else versions.get(name, ""))
 
-    async def delete(self, name: str) -> bool:
-        """Release an image, and remove it unless something else needs it. Return whether it was imported."""
+    async def delete(self, name: str) -> Deletion | None:
+        """Release an image, and remove it unless something else needs it. Return None if it was not imported."""
         name = normal_name(name)
         entry = (await self._read()).get(name)
         if entry is None:
-            return False
+            return None
         await self._write(name, None)
         runtime = self._parts.runtime
-        in_use = {used for found in await runtime.list_containers() for used in (found.image, found.image_id)}
         images = [image for image in await runtime.list_images() if image.id in entry.ids]
-        # A CRI runtime would remove all names of an image.
-        is_needed = any(
-            image.pinned or _names_of(image) - {name, image.id} or in_use & {image.id, *image.repo_tags}
-            for image in images
-        )
-        if not is_needed:
+        names = {normal_name(tag) for image in images for tag in image.repo_tags}
+        released = {name, *entry.released} - await self.names()
+        other_names = sorted(names - released)
+        await self._note_released(other_names, released)
+        reason = await self._reason_to_keep(images, other_names)
+        if not reason:
             for own_name in {own_name for image in images for own_name in image.repo_tags or (image.id,)}:
                 await runtime.remove_image(own_name)
-        log.info("imported_image_deleted", image=name)
-        return True
+        log.info("imported_image_deleted", image=name, kept_because=reason)
+        return Deletion(reason, other_names)
+
+    async def _note_released(self, other_names: Iterable[str], released: Iterable[str]) -> None:
+        """Let the deletion of an image's last imported name remove the earlier ones too."""
+        for name in other_names:
+            entry = (await self._read()).get(name)
+            if entry is not None:
+                await self._write(name, replace(entry, released=sorted({*entry.released, *released})))
+
+    async def _reason_to_keep(self, images: Sequence[Image], other_names: Sequence[str]) -> str:
+        """Return why a released image must stay in the runtime, or ''."""
+        if other_names:  # a CRI runtime would remove all names of an image
+            return f"the image is also called {', '.join(other_names)}"
+        if any(image.pinned for image in images):
+            return "the runtime had it before the import"
+        containers = await self._parts.runtime.list_containers()
+        in_use = {used for found in containers for used in (found.image, found.image_id)}
+        if any(in_use & {image.id, *image.repo_tags} for image in images):
+            return "a container uses it"
+        return ""
 
     async def needs_cluster(self, image: str, runtime: RuntimeDriver, *, is_restart: bool) -> bool:
         """Return whether a pod's image is missing, or may have been imported again."""
@@ -182,7 +212,7 @@ class ImportedImages:
         async with self._loading.setdefault(offered.name, asyncio.Lock()):
             entry = (await self._read()).get(offered.name)
             if entry is not None and entry.version is None:  # an older copy or deletion must not undo the import
-                entry = _Entry(offered.version, entry.ids)
+                entry = replace(entry, version=offered.version)
                 await self._write(offered.name, entry)
             is_changed = entry is None or entry.version != offered.version
             if offered.is_deleted:

@@ -87,15 +87,15 @@ class ImageImport:
         resp.stream = self._import(path)
 
     async def on_delete(self, req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
-        """Delete the imported image in the parameter `name`."""
+        """Delete the imported image in the parameter `name`. `keptBecause` says why the runtime still has it."""
         name = req.get_param("name", required=True)
         try:
-            was_imported = self._imported is not None and await self._imported.delete(name)
+            deletion = await self._imported.delete(name) if self._imported else None
         except RuntimeDriverError as error:
             raise falcon.HTTPServiceUnavailable(description=str(error)) from error
-        if not was_imported:
+        if deletion is None:
             raise falcon.HTTPNotFound(description=f"this node has no imported image {name}")
-        resp.media = {"deleted": name}
+        resp.media = {"deleted": name, "keptBecause": deletion.kept_because, "otherNames": deletion.other_names}
 
     def _new_file(self) -> Path:
         self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)

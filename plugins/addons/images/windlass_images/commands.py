@@ -141,9 +141,10 @@ def delete(connection: Connection, names: Sequence[str], namespace: str, *, forc
     if imported:
         if namespace:
             raise click.UsageError("--imported cannot be combined with --namespace")
-        for name in names:
-            for problem in connection.run_light(partial(delete_import, name=name, force=force)):
-                click.echo(f"warning: {problem}; the node deletes the image when it is back", err=True)
+        for index, name in enumerate(names):
+            delete_one = partial(delete_import, name=name, force=force, later=names[index + 1 :])
+            for warning in connection.run_light(delete_one):
+                click.echo(f"warning: {warning}", err=True)
             click.echo(f"deleted {name}")
         return
     references = [reference_for(name, namespace, connection) for name in names]

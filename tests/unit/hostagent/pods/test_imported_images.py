@@ -1,5 +1,8 @@
 """Which image a pod gets for an imported name, and what the node does while the cluster does not respond."""
 
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
 import pytest
 
 from tests.support.agent import Node
@@ -146,6 +149,23 @@ async def test_a_deletion_removes_only_that_imported_image(context, site):
     assert not await context.imported_images.delete("other:1")
     assert await context.imported_images.delete(NAME)
     assert site.local == {"other:1": "pulled"}
+
+
+@pytest.mark.parametrize(
+    ("image", "used", "reason"),
+    [
+        (Image("v1", (NAME, "mine:1"), 1), "other", "the image is also called mine:1"),
+        (Image("v1", (NAME,), 1, pinned=True), "other", "the runtime had it before the import"),
+        (Image("v1", (NAME,), 1), "v1", "a container uses it"),
+    ],
+)
+async def test_a_deletion_says_why_an_image_stays(context, site, image, used, reason):
+    await context.imported_images.sync()
+    site.list_images = AsyncMock(return_value=[image])
+    site.list_containers = AsyncMock(return_value=[SimpleNamespace(image="other", image_id=used)])
+    deletion = await context.imported_images.delete(NAME)
+    assert deletion.kept_because == reason
+    assert site.local == {NAME: "v1"}
 
 
 async def test_an_image_that_was_pulled_in_an_imports_place_is_not_deleted(context, site):

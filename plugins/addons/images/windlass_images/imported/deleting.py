@@ -1,14 +1,16 @@
 """Deletes an imported image from the cluster and from its nodes."""
 
 import asyncio
+import json
 import re
 import tempfile
 import uuid
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import quote
 
-from windlass import ApiError, ConflictError, NotFoundError
+from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.aio import every
 from windlass.apis.resources import NODES
 from windlass.client import Client, HttpRequest, error_of
@@ -25,8 +27,11 @@ NODE_SECONDS = 60.0
 PARALLEL_NODES = 16
 
 
-async def delete_import(client: Client, name: str, *, force: bool) -> list[str]:
-    """Delete an image, and return the errors of the nodes that will delete it later. Raises ApiError."""
+async def delete_import(client: Client, name: str, *, force: bool, later: Collection[str] = ()) -> list[str]:
+    """Delete an image, and return a warning for each node that may still have it. Raises ApiError.
+
+    `later` has the names that the caller deletes next. An image that only waits for those needs no warning.
+    """
     name = normal_name(name)
     stored = [platform for found in await list_imports(client.transport, name) for platform in found.digests]
     if not force and name in await _used_names(client):
@@ -40,7 +45,18 @@ async def delete_import(client: Client, name: str, *, force: bool) -> list[str]:
         await _leave_tombstone(client, name)
     if not (stored or holders or errors):
         raise NotFoundError(f"no image {name} was imported; `windlass images list --imported` shows the names")
-    return errors
+    warnings = [f"{error}; the node deletes the image when it is back" for error in errors]
+    for node, result in sorted(holders.items()):
+        if _is_kept(result, {normal_name(other) for other in later}):
+            warnings.append(f"node {node} keeps {name} in its runtime, because {result['keptBecause']}")
+    return warnings
+
+
+def _is_kept(result: Obj, later: set[str]) -> bool:
+    other_names = result.get("otherNames")
+    if other_names:
+        return not later.issuperset(other_names)
+    return bool(result.get("keptBecause"))
 
 
 async def _used_names(client: Client) -> set[str]:
@@ -60,9 +76,9 @@ async def _leave_tombstone(client: Client, name: str) -> None:
         await push_image(client, NAMESPACE, repository_of(name), with_name(Image.of(config, []), name), tag=TOMBSTONE)
 
 
-async def _delete_on_nodes(client: Client, name: str) -> tuple[list[str], list[str]]:
-    """Return the nodes that had the image, and the errors of those that did not respond."""
-    holders: list[str] = []
+async def _delete_on_nodes(client: Client, name: str) -> tuple[dict[str, Obj], list[str]]:
+    """Return the responses of the nodes that had the image, and the errors of those that did not respond."""
+    holders: dict[str, Obj] = {}
     errors: list[str] = []
     slots = asyncio.Semaphore(PARALLEL_NODES)
 
@@ -75,7 +91,7 @@ async def _delete_on_nodes(client: Client, name: str) -> tuple[list[str], list[s
             errors.append(f"{node}: {str(error) or 'no response'}")
             return
         if response.status < 300:
-            holders.append(node)
+            holders[node] = json.loads(response.body)
         elif response.status in (401, 403):
             raise error_of(response)
         elif response.status not in (404, 405):  # an older agent has no such method, and protects no image

@@ -3,7 +3,9 @@
 import gzip
 import json
 import platform
+from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -20,6 +22,7 @@ from windlass_hostagent.eviction.image_gc import MIN_AGE_SECONDS, ImageGarbageCo
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.imported_images import ImportedImages, ImportParts
 from windlass_hostagent.pods.providers import ImageProviders
+from windlass_images.imported import deleting
 from windlass_images.imported.deleting import delete_import
 from windlass_images.imported.listing import list_imports
 from windlass_images.imported.names import NAMESPACE, repository_of
@@ -132,6 +135,26 @@ class TestOnNodes:
         assert await node.start().delete(name)
         assert await node.version_of(name) is None
 
+    async def test_an_image_is_removed_with_its_last_imported_name(self, node, name):
+        second = f"{name}-second"
+        image = saved(name, 1)
+        await node.receive(node.start(), docker_archive(replace(image, names=[name, second])))
+        assert (await node.start().delete(name)).other_names == [second]
+        assert await node.version_of(second) == 1
+
+        assert (await node.start().delete(second)).kept_because == ""
+        assert await node.version_of(name) is None
+        assert await node.version_of(second) is None
+
+    async def test_a_name_that_is_imported_again_keeps_its_image(self, node, name):
+        second = f"{name}-second"
+        image = saved(name, 1)
+        await node.receive(node.start(), docker_archive(replace(image, names=[name, second])))
+        await node.start().delete(name)
+        await node.receive(node.start(), docker_archive(image))
+        assert (await node.start().delete(second)).other_names == [name]
+        assert await node.version_of(name) == 1
+
     async def test_only_imports_of_an_earlier_release_escape_the_collection(self, node, name):
         await node.receive(None, docker_archive(saved(name, 1)))
         await node.collect(node.start())
@@ -206,6 +229,22 @@ async def test_the_registry_collects_only_replaced_versions(plane, admin, store,
     own = [spec for spec in specs if spec["repository"] == repository_of(name)]
     assert len(own) == 3
     assert {spec["digest"] for spec in own if "unusedSince" not in spec} == set(stored.digests.values())
+
+
+@pytest.mark.parametrize(
+    ("reason", "other_names", "warns"),
+    [
+        ("", [], False),
+        ("it is used", [], True),
+        ("it has names", ["b:1"], False),
+        ("it has names", ["b:1", "c:1"], True),
+    ],
+)
+async def test_a_node_that_keeps_a_deleted_image_is_reported(admin, monkeypatch, reason, other_names, warns):
+    result = {"keptBecause": reason, "otherNames": other_names}
+    monkeypatch.setattr(deleting, "_delete_on_nodes", AsyncMock(return_value=({"node1": result}, [])))
+    warnings = await delete_import(admin, "a:1", force=False, later=["docker.io/library/b:1"])
+    assert warnings == ([f"node node1 keeps a:1 in its runtime, because {reason}"] if warns else [])
 
 
 async def test_a_used_or_unknown_image_is_not_deleted(admin, store, name, namespace):

@@ -257,8 +257,8 @@ class RemoteDriver:
         if not self._may_have_unsent:
             return []
         message = (
-            "Files were not uploaded, because another node had taken over their volume or changed them, "
-            "or because they were open during a power failure. "
+            "Files were not uploaded, because they were given up, another node had taken over their volume "
+            "or changed them, or they were open during a power failure. "
             f"Copy what you need from {directory}, and delete that directory."
         )
         return [Degradation(DegradedCondition.STORAGE, "UnsentWrites", message)]

@@ -20,6 +20,7 @@ RACE = re.compile(
     r"the object has been modified|is out of sync|Precondition failed: UID"
     r"|(garbagecollector|replica_set|stateful_set|_protection_controller).* not found"
     r"|stateful_set.* pods .* already exists"
+    r"|delete claim \S+ resourceclaims.* not found"
 )
 """A controller that loses a race with another writer logs one of these and retries, on Kubernetes too."""
 

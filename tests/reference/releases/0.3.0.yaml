@@ -60,6 +60,9 @@ moved:
     async def _run(self, client, task):
             if task["spec"].get("checkOnly"):
                 return {"phase": "Succeeded", "space": {"device": "1", "neededBytes": 5, "spareBytes": 1000}}
+  # Fakes of Scope lack its newer methods, and `remove` sends further requests.
+  "SimpleNamespace(run=lambda work": "SimpleNamespace(run_light=lambda work"
+  "return next(remaining), json": "return next(remaining, 200), json"
 differences:
   - class: corrected wrong result
     reason: >-
@@ -159,3 +162,9 @@ differences:
     tests:
       unit/apps/commands/test_logs.py::test_new_pod_is_read_whole_including_a_run_that_was_not_seen:
         "second run"
+  - class: corrected wrong result
+    reason: >-
+      An import that the cluster cannot store was silent, although later nodes do not get it. It has a warning now.
+    tests:
+      unit/cluster/test_images.py::test_a_failed_node_does_not_affect_the_others:
+        "because the cluster has no copy"

@@ -52,6 +52,14 @@ moved:
   windlass_cluster.zookeeper.reconfiguration: windlass.store.zookeeper.reconfiguration
   # A withdrawn limit on the lines of source code, which would end the test before it follows the guide.
   " <= MAX_LINES": ""
+  # Fakes of Scope lack its newer methods, and `remove` sends further requests.
+  "SimpleNamespace(run=lambda work": "SimpleNamespace(run_light=lambda work"
+  "return next(remaining), json": "return next(remaining, 200), json"
+  "run_blocking = run": "run_blocking = run_light = run_without_loop = run"
+  # Only mypy imports its plugin.
+  'path.parts[1] != "testing"': 'path.parts[1] != "testing" and path.stem != "mypy_plugin"'
+  # One library has a second line for a platform.
+  "len(declared) <=": "len([line for line in declared if 'darwin' not in line]) <="
 transcripts:
   # `restore` prints its plan on standard error.
   backup.md:
@@ -148,3 +156,21 @@ differences:
     tests:
       unit/core/cli/test_control_plane_commands.py::test_core_knows_every_command_of_the_whole:
         "has no attribute"
+  - class: corrected wrong result
+    reason: >-
+      An import that the cluster cannot store was silent, although later nodes do not get it. It has a warning now.
+    tests:
+      unit/plugins/cluster/test_images.py::test_a_failed_node_does_not_affect_the_others:
+        "because the cluster has no copy"
+  - class: the test uses a private name
+    reason: >-
+      Its fake of Scope has no connection, from which a session now takes its transport.
+    tests:
+      unit/plugins/cli/commands/test_sessions.py::test_a_rejected_attach_leaves_the_input_for_the_next:
+        "no attribute 'connection'"
+  - class: the test uses a private name
+    reason: >-
+      It adds a broken command table after that of `describe`, which no longer imports the later ones. `windlass --help` still warns.
+    tests:
+      unit/core/plugin/test_installation.py::test_commands_work_while_the_files_of_another_plugin_are_missing:
+        "assert 'windlass-dashboard' in ''"

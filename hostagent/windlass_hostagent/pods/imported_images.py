@@ -129,7 +129,7 @@ class ImportedImages:
         await self._write(name, None)
         runtime = self._parts.runtime
         images = [image for image in await runtime.list_images() if image.id in entry.ids]
-        names = {normal_name(tag) for image in images for tag in image.repo_tags}
+        names = {own_name for image in images for own_name in _names_of(image) - {image.id}}
         released = {name, *entry.released} - await self.names()
         other_names = sorted(names - released)
         await self._note_released(other_names, released)

@@ -75,7 +75,7 @@ def test_a_corrupt_database_is_replaced_by_a_backup(machine, shell):
     machine.down("--keep-pods")
     damage(machine.data_dir.glob("state.db*"))
     assert "is corrupt" in failure_of_up(machine)
-    shell.follow("operate/backups.md#backup-files", "Restore")
+    shell.follow("operate/backups.md", "Restore")
     assert names(machine) == {"saved"}
 
 
@@ -107,7 +107,7 @@ def test_a_cluster_without_its_store_starts_empty_only_on_request(machine):
 def test_a_new_machine_replaces_the_only_control_plane(machine, shell):
     authority = (machine.data_dir / "pki/ca.crt").read_bytes()
     machine.down("--purge")
-    shell.follow("operate/backups.md#backup-files", "Replace the only control plane")
+    shell.follow("operate/backups.md", "Replace the only control plane")
     assert (names(machine), (machine.data_dir / "pki/ca.crt").read_bytes()) == ({"saved"}, authority)
 
 
@@ -125,7 +125,7 @@ def test_the_objects_move_to_your_own_ensemble_and_outlive_the_machine(machine, 
     ensemble.start()
     try:
         shell.replacements["192.0.2.21:2181"] = ensemble.hosts
-        shell.follow("operate/backups.md#backup-files", "Move to another store")
+        shell.follow("operate/backups.md", "Move to another store")
         shell.follow("operate/backups.md#backup-files", "Back up")
         write(machine, "later")
         machine.down()
@@ -143,13 +143,13 @@ def test_the_only_member_of_an_ensemble_is_restored_after_its_files_are_damaged(
     machine.down("--keep-pods")
     damage(machine.data_dir.glob("zookeeper/data/version-2/*.*"))
     assert "zookeeper exited" in failure_of_up(machine)
-    shell.follow("operate/backups.md#backup-files", "Restore")
+    shell.follow("operate/backups.md", "Restore")
     assert names(machine) == {"saved"}
     assert list(machine.data_dir.glob("zookeeper.corrupt-*/data/version-2/snapshot.*"))
 
 
 def test_the_objects_move_from_the_built_in_ensemble_to_sqlite(machine, shell):
     shell.replacements = {"zookeeper://192.0.2.21:2181/windlass": "sqlite"}
-    assert "store sqlite" in shell.follow("operate/backups.md#backup-files", "Move to another store")
+    assert "store sqlite" in shell.follow("operate/backups.md", "Move to another store")
     assert names(machine) == {"saved"}
     assert not (machine.data_dir / "run/zookeeper.json").exists()

@@ -142,7 +142,7 @@ def test_a_backup_is_restored_under_running_pods(machines, first_pod):
     wait_until(lambda: machines.cluster(1).logs("default", "db-1"), SECONDS, interval=0.5)
     machines("run", 3, "down", "--keep-pods", "--keep-store")
     assert "on every control plane first" in restore(machines, 3)
-    follow(machines, 3, "operate/backups.md#backup-files", "Restore")
+    follow(machines, 3, "operate/backups.md", "Restore")
     assert names(machines, 2, "configmaps") == set()
     assert pods_in_volume(machines, 2) == [first_pod]
     wait_for_kubectl(machines)
@@ -194,7 +194,7 @@ def test_a_new_machine_replaces_all_control_planes(machines, first_pod):
     machines("run", 1, "down", "--grace", "0")
     shutil.rmtree(machines.root / "1/windlass")
     machines("run", 2, "down", "--grace", "0")
-    follow(machines, 1, "operate/backups.md#backup-files", "Replace the only control plane")
+    follow(machines, 1, "operate/backups.md", "Replace the only control plane")
     (subset,) = machines.cluster(1).get("endpoints", "kubernetes")["subsets"]
     assert subset["addresses"] == [{"ip": f"{SUBNET}.1"}]
     follow(machines, 1, *REMOVE, node="machine2")

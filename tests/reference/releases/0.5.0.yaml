@@ -46,7 +46,7 @@ moved:
   'path.parts[1] != "testing"': 'path.parts[1] != "testing" and path.stem != "mypy_plugin"'
   # One library has a second line for a platform.
   "len(declared) <=": "len([line for line in declared if 'darwin' not in line]) <="
-  # A restore has a further step, for which the mock of the client does not do.
+  # A restore has a further step, which the mock of the client cannot serve.
   'monkeypatch.setattr(restore_cluster, "read_writer"': >-
     monkeypatch.setattr("windlass_backups.commands.kept_claims.check_kept_claims", AsyncMock(return_value=True));
     monkeypatch.setattr(restore_cluster, "read_writer"

@@ -47,12 +47,25 @@ node_ports() {
         ! lan curl -ksm 5 https://192.0.2.10:6443/livez
 }
 
+# systemd removes an empty cgroup at once, so Docker can miss the kill (containerd's issue 8893). Only then is the reason `Error`.
+oom_kill_on_docker() {
+    local id reason=OOMKilled
+    windlass apply -f tests/vm/hog.yaml && eventually eval "field pod/hog .status.phase | grep -x Failed" || return
+    id=$(field pod/hog '.status.containerStatuses[0].containerID')
+    id=${id#docker://}
+    dmesg | grep "$id.scope are going to be killed due to memory.oom.group" || return
+    if docker inspect --format '{{.State.OOMKilled}}' "$id" | grep -x false; then
+        reason=Error
+    fi
+    field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep -x $reason
+}
+
 memory_limit() {
     local uid
     uid=$(field pod/client .metadata.uid)
     in_pod 'busybox cat /sys/fs/cgroup/memory.max' | grep -x 134217728 &&
         grep -x 134217728 "$(find /sys/fs/cgroup -maxdepth 3 -name "*pod${uid//-/_}.slice")/memory.max" &&
-        oom_kill
+        oom_kill_on_docker
 }
 
 # The kubelet's weights for two CPUs and for pods without requests.

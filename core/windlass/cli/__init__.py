@@ -7,10 +7,11 @@ such as `join`, in `windlass_cluster`.
 Imports take most of the time of a short command. So a command is registered with its summary and the name of its
 module, which is imported only when it runs. `overview.py` prints `--help` from those registrations alone.
 
-The entry point handles two things for every command, so that none can forget them:
+The entry point handles three things for every command, so that none can forget them:
 
 - `terminal.py` escapes control characters, because much of the output is text that nodes and tenants wrote.
 - `disconnects.py` lets a command that is registered with `finishes` complete its change after its terminal has gone.
+- `short_writes.py` keeps unbuffered output from being cut off.
 
 A command that is a client of the API finds its cluster through `connection.py`, and takes its options, object names and
 output formats from `toolkit/`. `local/` instead manages the data directory and the processes of this machine. Scripts

@@ -16,6 +16,7 @@ from windlass.cli.disconnects import finishing
 from windlass.cli.hints import directory_hint
 from windlass.cli.kubectl.spelling import split_leading_options
 from windlass.cli.own_commands import FALLBACK_COMMANDS, OWN_COMMANDS, Command, resolve
+from windlass.cli.short_writes import complete_short_writes
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
 from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import collecting_for_command, seldom_collecting
@@ -238,6 +239,8 @@ def cli() -> None:
 def main(run: Callable[..., Any] = cli.main) -> None:
     """Run the command line. An expected error is reported as one line on stderr, with exit code 1."""
     atexit.register(gc.freeze)  # the interpreter's last collections take a fifth of a short command's time
+    complete_short_writes(sys.stdout)
+    complete_short_writes(sys.stderr)
     # A traceback quotes users' text, and is printed after the block below has ended.
     sys.excepthook = filtered_output()(sys.excepthook)
     with filtered_output():

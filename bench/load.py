@@ -163,6 +163,7 @@ def main() -> None:
 
     encoded = [request(job["method"], job["path"])]
     result = uvloop.run(run(job["host"], job["port"], context, lambda _number: encoded, job["count"], job["clients"]))
+    del result["latencies_ms"]  # no caller reads them, and unbuffered output of that size can be cut off
     print(json.dumps(result))
 
 

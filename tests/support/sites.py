@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -18,6 +19,8 @@ PUBLIC = "203.0.113"
 """Site N has the link PUBLIC.16N/28 to the internet's router, which is its first address."""
 LAN = "192.168.1"
 OPEN_PORTS = "tcp dport 6443 accept; udp dport 8473 accept"
+ENCRYPTION_TRACE = re.compile(r"wlw|wireguard|\b847[0-4]\b")
+"""The numbers are routing tables and rule priorities. The random name of a pod's link can have the same digits."""
 
 
 def shell(*command, text=None, check=True):
@@ -57,7 +60,7 @@ class Host:
     def traces(self):
         """Return the lines about links, rules and tables that the encrypted network has left."""
         lines = self.sh("ip -br link; ip rule; ip -6 rule; nft list tables").splitlines()
-        return [line for line in lines if any(word in line for word in ("wlw", "847", "wireguard"))]
+        return [line for line in lines if ENCRYPTION_TRACE.search(line)]
 
     def tunnels(self):
         """Return by peer whether its tunnel is `direct`, `relayed` or `down`."""

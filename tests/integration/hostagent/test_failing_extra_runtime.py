@@ -18,6 +18,7 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass.testing.cluster.parts import chosen_plugins
 from windlass_hostagent import main
 from windlass_hostagent.cleanup import drop_failing_extras
+from windlass_hostagent.pods import manager
 from windlass_hostagent.pods.runtime_router import RuntimeRouter
 
 QUERIES = ("list_pod_sandboxes", "list_containers", "pod_sandbox_status", "container_status")
@@ -125,18 +126,21 @@ async def test_a_failing_list_does_not_hide_the_default_runtime(node, extra, met
     await until_recovered(node)
 
 
-async def test_failing_events_are_reported_and_replaced_by_polling(node, extra):
+async def test_failing_events_are_reported_and_replaced_by_polling(node, extra, monkeypatch):
     async def events():
         yield "rubbish"
 
+    async def has_ended():
+        return (await node.status("own"))["phase"] != "Running"
+
+    monkeypatch.setattr(manager, "RELIST_SECONDS", 1e6)  # a relist would notice the exit too
     extra.fail(["events"], events)
     node.start(extra.router())
     await node.run_pod("own", runtimeClassName="toy", restartPolicy="Never")
     await until_degraded(node, "events yielded str, not RuntimeEvent")
     [container] = await extra.driver.list_containers()
     await extra.driver.stop_container(container.id, 0)
-    await node.wait(5)
-    assert (await node.status("own"))["phase"] != "Running"
+    await node.until(has_ended)
     extra.repair()
     await until_recovered(node)
 

@@ -39,6 +39,7 @@ prints 'Windlass is down' 'windlass down --grace 2 | tail -1'
 exits 1 'windlass get pods'
 exits 0 'windlass down'
 exits 0 'windlass up --max-pods 50'
+eventually 'windlass get nodes -o "jsonpath={.items[0].status.capacity.pods}" | grep -x 50'  # `up` waits only for the Lease
 prints 50 'windlass get nodes -o "jsonpath={.items[0].status.capacity.pods}"'
 exits 0 'windlass rollout status deployment/keeper --timeout 3m'
 eventually 'windlass exec deployment/keeper -- true'

@@ -9,7 +9,7 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 CORE_VERSION = f"{__version__}+core"
 """The version of the distribution that has only `core/`."""
 

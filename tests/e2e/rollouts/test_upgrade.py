@@ -71,7 +71,7 @@ def test_all_machines_return_if_the_new_api_server_exits(fleet, tmp_path):
 def test_a_higher_version_reaches_every_machine(fleet, tmp_path):
     before = fleet.pids()
     wheel = windlass_wheel(tmp_path, "99.0")
-    shell = fleet.machines.shell({"windlass-0.7.0-py3-none-any.whl": f"{wheel} --settle-seconds 1", "0.7.0": "99.0"})
+    shell = fleet.machines.shell({"windlass-0.8.0-py3-none-any.whl": f"{wheel} --settle-seconds 1", "0.8.0": "99.0"})
     with fleet.undisturbed():
         printed = shell.follow_example("operate/upgrading.md")
     (backup,) = fleet.data_dir(1).glob("before-upgrade-*.backup")

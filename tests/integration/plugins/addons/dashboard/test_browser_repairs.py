@@ -1,6 +1,7 @@
 """Finding and fixing a problem in the dashboard: the diagnosis, logs, edits, rollbacks, and what a deletion loses."""
 
 import json
+import json
 import re
 
 import pytest
@@ -188,6 +189,51 @@ def test_hidden_values_of_a_secret_are_not_written_back(page, cluster, namespace
     stored = cluster.get("secrets", "db", namespace)
     assert stored["data"] == {"password": "aHVudGVyMg==", "user": "cm9vdA=="}
     assert stored["metadata"]["annotations"] == annotations
+
+
+def test_an_edit_of_a_secret_reports_a_key_that_was_rotated_meanwhile(page, cluster, namespace):
+    cluster.apply(manifest("Secret", "db", namespace, stringData={"password": "old", "token": "old", "user": "app"}))
+    visit(page, f"r/secrets/{namespace}/db?tab=edit")
+    edit(page, 'token: "(hidden)"\n  user: "(hidden)"', 'user: "(hidden)"\nstringData: {password: mine, user: root}')
+    expect(button(page, "Save")).to_be_enabled()
+    cluster.patch("secrets", "db", {"stringData": {"password": "rotated", "token": "rotated"}}, namespace)
+    expect(page.get_by_text("The object has changed since you began.")).to_be_visible()
+    button(page, "Save").click()
+    expect(page.get_by_text("Not saved, because the object changed")).to_be_visible()
+    expect(page.get_by_text("Saving replaces a change")).to_contain_text("in data.token, data.password.")
+    assert not re.search("rotated|cm90YXRlZA", page.content() + editor(page).input_value())
+    assert cluster.get("secrets", "db", namespace)["data"]["password"] == "cm90YXRlZA=="
+
+
+def test_a_password_typed_over_a_hidden_value_is_not_decoded_as_base64(page, cluster, namespace):
+    cluster.apply(manifest("Secret", "db", namespace, stringData={"password": "old"}))
+    visit(page, f"r/secrets/{namespace}/db?tab=edit")
+    edit(page, '"(hidden)"', "hunter22")
+    expect(page.locator(".callout.bad")).to_contain_text('stringData: {password: "VALUE"}')
+    expect(button(page, "Save")).to_be_disabled()
+    edit(page, "data:\n  password", "stringData:\n  password")
+    save(page)
+    assert cluster.get("secrets", "db", namespace)["data"] == {"password": "aHVudGVyMjI="}
+
+
+def test_submit_keeps_its_text_only_until_a_secret_is_applied(page, cluster, namespace):
+    def leave_and_return():
+        page.get_by_role("link", name="Overview").click()
+        expect(page.get_by_label("Manifests")).to_be_hidden()
+        page.get_by_role("link", name="Submit").click()
+
+    text = json.dumps(manifest("Secret", "db", namespace, stringData={"password": "hunter2"}))
+    visit(page, "submit")
+    page.get_by_label("Manifests").fill(text)
+    leave_and_return()
+    expect(page.get_by_label("Manifests")).to_have_value(text)
+    button(page, "Preview").click()
+    button(page, "Apply").click()
+    expect(page.get_by_text("Applied 1 object.")).to_be_visible()
+    page.get_by_label("Manifests").fill(f"{text}\n")
+    expect(button(page, "Preview")).to_be_enabled()
+    leave_and_return()
+    expect(page.get_by_label("Manifests")).to_have_value("")
 
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])

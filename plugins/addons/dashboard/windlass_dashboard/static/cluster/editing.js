@@ -1,7 +1,8 @@
 // Turns edited YAML into a change of an object.
 //
-// Only the difference between the text and `base`, the object as the editor first showed it, is sent, as a merge patch.
+// Only the difference between the text and `base`, the object when the edit began, is sent, as a merge patch.
 // So what others change meanwhile is kept, and the placeholders of a Secret's hidden values are never written.
+// `base` has a Secret's real values, because a comparison of placeholders would miss a rotated key.
 
 import { isEqual, leavesOf, mergePatch, overwrittenPaths } from "../lib/patch.js";
 import { MERGE_PATCH, request } from "./api.js";
@@ -13,22 +14,29 @@ import { pathOf } from "./resources.js";
 /** A write is repeated if only the status changed under it, which is frequent during a rollout. */
 const SAVE_ATTEMPTS = 5;
 
-/** Return what the editor shows of an object. */
-export const editable = (object) => desiredState(redacted(object));
-
 /**
  * Check a draft, which has `base` and `text`, with a dry run. Throws ApiError, which may have a `hint` and a `line`.
  * Returns the `patch`, the `stored` object, its `result`, and the paths at which another change is `overwritten`.
  */
 export async function review(served, { base, text }) {
-  const patch = mergePatch(base, await parse(text));
+  const patch = mergePatch(redacted(base), await parse(text));
   checkPatch(patch, base);
   const path = pathOf(served, base.metadata);
   const stored = await request(path);
   const result = await sendPatch(path, patch, { dryRun: "All" }).catch(async (error) => {
     throw Object.assign(error, await explain(error, base, text));
   });
-  return { patch, stored, result, overwritten: overwrittenPaths(patch, base, editable(stored)) };
+  const overwritten = overwrittenPaths(asStored(patch, result), base, desiredState(stored));
+  return { patch, stored, result, overwritten };
+}
+
+/** Return a patch with a Secret's `stringData` in `data`, where the server has put it in `result`. */
+function asStored(patch, result) {
+  if (!isSecret(result)) return patch;
+  const { stringData, ...rest } = patch;
+  const encoded = Object.keys(stringData ?? {}).map((key) => [key, result.data?.[key] ?? null]);
+  if (encoded.length === 0) return rest;
+  return { ...rest, data: { ...rest.data, ...Object.fromEntries(encoded) } };
 }
 
 /**
@@ -76,6 +84,11 @@ function checkPatch(patch, base) {
   for (const [path, value] of leavesOf(patch)) {
     if (value === HIDDEN && isSecret(base)) {
       throw rejection(`${path} is a new key, so it has no hidden value to keep. Enter its value under stringData.`);
+    }
+    // Most passwords are also valid base64, so nothing shows which of the two the user means.
+    if (path.startsWith("data.") && isSecret(base)) {
+      const key = path.slice("data.".length);
+      throw rejection(`${path} would be decoded as base64. Enter the value as text: stringData: {${key}: "VALUE"}`);
     }
     if (Number.isInteger(value) && !Number.isSafeInteger(value)) {
       throw rejection(

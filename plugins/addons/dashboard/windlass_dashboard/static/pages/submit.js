@@ -4,6 +4,7 @@ import { referenceHref } from "../app/router.js";
 import { request } from "../cluster/api.js";
 import { session } from "../cluster/gateway.js";
 import { submitManifests } from "../cluster/manifests.js";
+import { isSecret } from "../cluster/redaction.js";
 import { discover, pathOf } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
@@ -16,11 +17,13 @@ const LEVELS = { created: "ok", configured: "busy", unchanged: "idle", failed: "
 const PLANNED = { created: "Create", configured: "Change", unchanged: "Unchanged", failed: "Rejected" };
 const DONE = { created: "Created", configured: "Changed", unchanged: "Unchanged", failed: "Failed" };
 const PLACEHOLDER = "Paste YAML or JSON, or drop files here. Ctrl+Enter previews the changes.";
-let draft = ""; // survives a visit to another page, and is never stored, because it may contain Secrets
+/** Survives a visit to another page, until a Secret in it is applied. It is never stored, because of such Secrets. */
+let draft = "";
 
 export function submitPage(scope) {
   const options = { defaultNamespace: scope.namespace || session.namespace || "default", force: false };
   let outcome = null;
+  let hasAppliedSecret = false;
   const show = (next) => {
     outcome = next;
     scope.refresh();
@@ -29,11 +32,15 @@ export function submitPage(scope) {
     const pending = { isPending: true };
     show(pending);
     const result = await submit(editor.text, options, isDryRun);
+    if (!isDryRun && result.results?.some((one) => isSecret(one) && !one.error)) {
+      hasAppliedSecret = true;
+      draft = "";
+    }
     if (outcome === pending) editor.mark(result.results?.find(({ error }) => error)?.line ?? 0);
     if (outcome === pending || !isDryRun) show(result); // an edit outdates a preview, but not what was applied
   };
   const onEdit = () => {
-    draft = editor.text;
+    if (!hasAppliedSecret) draft = editor.text;
     show(null);
   };
   const load = async (files) => {
@@ -53,6 +60,7 @@ export function submitPage(scope) {
     hidden: true,
     onchange: () => load(picker.files).then(() => (picker.value = "")),
   });
+  const canPreview = () => editor.text.trim() && !outcome?.isPending;
   const canApply = () => outcome?.isDryRun && outcome.results?.every(({ error }) => !error);
   return [
     heading("Submit"),
@@ -61,11 +69,7 @@ export function submitPage(scope) {
       "div",
       { class: "toolbar" },
       scope.live(() => [
-        h(
-          "button",
-          { class: !canApply() && "primary", disabled: !draft.trim() || outcome?.isPending, onclick: () => run(true) },
-          "Preview",
-        ),
+        h("button", { class: !canApply() && "primary", disabled: !canPreview(), onclick: () => run(true) }, "Preview"),
         h(
           "button",
           { class: canApply() && "primary", disabled: !canApply(), onclick: () => canApply() && run(false) },

@@ -1,8 +1,8 @@
 // The tab in which an object's YAML is edited. A change is saved only after its diff has been shown.
 
 import { draftOf, dropDraft, keepDraft } from "../../app/drafts.js";
-import { editable, review, save } from "../../cluster/editing.js";
-import { desiredState, isSecret } from "../../cluster/redaction.js";
+import { review, save } from "../../cluster/editing.js";
+import { desiredState, isSecret, redacted } from "../../cluster/redaction.js";
 import { controllerOf } from "../../cluster/relations.js";
 import { resourceOf } from "../../cluster/resources.js";
 import { h } from "../../lib/dom.js";
@@ -14,7 +14,7 @@ import { Editor } from "../../widgets/editor.js";
 import { callout, card, muted, note, rejectionCallout } from "../../widgets/parts.js";
 import { loadingState, permissionState } from "../../widgets/states.js";
 
-const textOf = (base) => `${yamlLines(base).join("\n")}\n`;
+const textOf = (base) => `${yamlLines(redacted(base)).join("\n")}\n`;
 
 export function editTab(scope, current) {
   const served = resourceOf(current());
@@ -37,7 +37,7 @@ class Edit {
     this.#served = served;
     this.#current = current;
     const draft = draftOf(current());
-    this.#base = draft?.base ?? editable(current());
+    this.#base = draft?.base ?? desiredState(current());
     const text = draft?.text ?? textOf(this.#base);
     this.#editor = new Editor({ label: "YAML", text, onEdit: () => this.#onEdit(), onSubmit: () => this.#review() });
     scope.onChange(() => this.#followObject());
@@ -58,7 +58,7 @@ class Edit {
   }
 
   get #isOutdated() {
-    return !isEqual(this.#base, editable(this.#current()));
+    return !isEqual(this.#base, desiredState(this.#current()));
   }
 
   /** Until the user types, the editor shows the latest object. */
@@ -70,7 +70,7 @@ class Edit {
 
   #startFrom(object) {
     dropDraft(this.#base);
-    this.#base = editable(object);
+    this.#base = desiredState(object);
     this.#editor.text = textOf(this.#base);
   }
 

@@ -18,6 +18,7 @@ RELEASE_0_3_0 = RELEASE.with_name("0.3.0")
 RELEASE_0_4_0 = RELEASE.with_name("0.4.0")
 """Also without that snapshot. It is the first with encrypted Secrets (SQLite file version 2), and with `used.tar.gz`."""
 RELEASE_0_5_0 = RELEASE.with_name("0.5.0")
+RELEASE_0_6_0 = RELEASE.with_name("0.6.0")
 CREDENTIALS = "windlass:fixture"
 REWRITTEN = (
     "rbac.authorization.k8s.io/clusterrole",

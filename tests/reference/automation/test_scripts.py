@@ -21,10 +21,7 @@ pytestmark = [
     unavailable_if(not shutil.which("jq"), "needs Debian package jq"),
     pytest.mark.parametrize("script", SCRIPTS),
 ]
-CORRECTED = {
-    # `2>&1 | head` cannot be told from a lost connection, which must not cancel a run and lose its work.
-    "run_streams.sh": [("  | Cancelled", "  | Running")],
-}
+CORRECTED = {}
 """By script, each line that differs on purpose: on the previous release, and today."""
 
 

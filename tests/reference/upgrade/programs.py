@@ -10,7 +10,8 @@ from tests.support.environments import write_wheel
 
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
-PREVIOUS_RELEASE = "e11779a9"
+PREVIOUS_RELEASE = "0e32517e"
+RELEASE_0_5_0 = "e11779a9"
 WRITTEN_BY_PIP = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json")
 
 
@@ -26,9 +27,9 @@ def previous_windlass(outside, release=PREVIOUS_RELEASE):
     return prefix / "bin/windlass"
 
 
-def previous_wheel(outside, directory):
-    """Pack the installed files of the previous release as a wheel, for environments that a test may change."""
-    site = next(previous_windlass(outside).parents[1].glob("lib/*/site-packages"))
+def previous_wheel(outside, directory, release):
+    """Pack the installed files of an earlier release as a wheel, for environments that a test may change."""
+    site = next(previous_windlass(outside, release).parents[1].glob("lib/*/site-packages"))
     (installed,) = metadata.distributions(name="windlass", path=[str(site)])
     paths = [path for path in installed.files if ".." not in path.parts and path.suffix != ".pyc"]
     files = {str(path): path.read_binary() for path in paths if path.name not in WRITTEN_BY_PIP}

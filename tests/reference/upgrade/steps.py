@@ -3,7 +3,7 @@
 from contextlib import contextmanager
 from types import SimpleNamespace
 
-from tests.reference.upgrade.programs import previous_wheel
+from tests.reference.upgrade.programs import PREVIOUS_RELEASE, previous_wheel
 from tests.reference.upgrade.test_rolling_upgrade import identities
 from tests.reference.upgrade.two_machines import two_machines
 from tests.support.environments import windlass_wheel
@@ -17,9 +17,9 @@ REINSTALL = "python -m pip install --force-reinstall --no-index --no-deps --no-c
 
 
 @contextmanager
-def installed_cluster(outside, root):
+def installed_cluster(outside, root, release=PREVIOUS_RELEASE):
     """Yield the `cluster` of the other functions. The previous release is installed, but not started."""
-    wheel = previous_wheel(outside, root)
+    wheel = previous_wheel(outside, root, release)
     with two_machines(root, wheel) as (internet, server, worker):
         (server.home / "base.tar").write_bytes(runnable_base(tools=busybox_tools()))
         yield SimpleNamespace(

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.reference.upgrade.programs import PREVIOUS_RELEASE, previous_windlass
+from tests.reference.upgrade.programs import PREVIOUS_RELEASE, RELEASE_0_5_0, previous_windlass
 from tests.reference.upgrade.test_rolling_upgrade import CURRENT, SECONDS, Cluster
 from tests.support.manual import script_of, sections
 from tests.support.waiting import wait_until
@@ -44,7 +44,7 @@ def start(cluster, program):
     assert page(cluster) == ["started"]
 
 
-@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, RELEASE_0_4_0, RELEASE_0_3_0])
+@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, RELEASE_0_5_0, RELEASE_0_4_0, RELEASE_0_3_0])
 def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, tmp_path):
     previous = previous_windlass(outside, release)
     program = CURRENT

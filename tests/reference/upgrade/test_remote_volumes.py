@@ -8,6 +8,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.reference.upgrade.programs import RELEASE_0_5_0
 from tests.reference.upgrade.shares import SHARED, SMALL_BYTES, STEADY, Shares
 from tests.reference.upgrade.steps import as_user, check_run, go_back, installed_cluster, pods, start, submit, upgrade
 from tests.support.saved_images import Saved, docker_archive, entry, layer
@@ -30,7 +31,8 @@ every_claim = pytest.mark.parametrize("claim", STEADY)
 
 @pytest.fixture(scope="module")
 def cluster(outside, tmp_path_factory):
-    with ExitStack() as cleanup, installed_cluster(outside, tmp_path_factory.mktemp("remote")) as installed:
+    root = tmp_path_factory.mktemp("remote")
+    with ExitStack() as cleanup, installed_cluster(outside, root, RELEASE_0_5_0) as installed:
         (installed.server.home / "busybox.tar").write_bytes(busybox_archive())
         (installed.server.home / "app.tar").write_bytes(docker_archive(Saved([layer(entry("file"))], [IMAGE])))
         installed.shares = Shares(installed, cleanup)

@@ -12,7 +12,7 @@ from windlass.store.backup.transfer import restore
 from windlass.store.sqlite import SqliteStore
 from windlass_cluster.cluster import Cluster
 
-COMPLETE = [stored.RELEASE, stored.RELEASE_0_3_0, stored.RELEASE_0_4_0, stored.RELEASE_0_5_0]
+COMPLETE = [stored.RELEASE, stored.RELEASE_0_3_0, stored.RELEASE_0_4_0, stored.RELEASE_0_5_0, stored.RELEASE_0_6_0]
 
 
 @pytest.mark.parametrize("release", [*COMPLETE, stored.LATER_RELEASE], ids=lambda path: path.name)

@@ -34,7 +34,11 @@ class RecordedClock(SystemClock):
         return self._now
 
 
-@pytest.fixture(scope="module", params=[stored.RELEASE_0_4_0, stored.RELEASE_0_5_0], ids=lambda path: path.name)
+@pytest.fixture(
+    scope="module",
+    params=[stored.RELEASE_0_4_0, stored.RELEASE_0_5_0, stored.RELEASE_0_6_0],
+    ids=lambda path: path.name,
+)
 def release(request):
     return request.param
 

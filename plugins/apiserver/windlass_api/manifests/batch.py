@@ -40,7 +40,7 @@ from windlass.errors import (
 )
 from windlass.objects import labels_of
 from windlass.registry.kind_sources import KindSources
-from windlass_api.manifests import dry_run, namespaces, surprises
+from windlass_api.manifests import dry_run, helm_hooks, namespaces, surprises
 from windlass_api.manifests.applyset import CREATED, PART_OF, RECORDS, Identity, is_configured
 from windlass_api.manifests.conflicts import takeover_warnings
 from windlass_api.manifests.creation import creation_record
@@ -158,13 +158,13 @@ class Batch:
             if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
                 raise
             result.action = "configured" if before else "created"
-            result.warnings += surprises.hook_warnings(manifest.obj)
+            result.warnings += helm_hooks.hook_warnings(manifest.obj)
             result.applied = _placed_object(result, is_new=True) if self._options.include_object else None
             return
         applied = await self._record_creation(path, result, response, before, membership)
         self._note_definition(manifest, applied)
         result.warnings += warnings_in(response.headers)
-        result.warnings += surprises.hook_warnings(manifest.obj)
+        result.warnings += helm_hooks.hook_warnings(manifest.obj)
         result.warnings += surprises.leftover_key_warnings(manifest.obj, before or {}, applied)
         result.applied = applied if self._options.include_object else None
         result.uid = "" if self._options.dry_run else applied["metadata"].get("uid", "")

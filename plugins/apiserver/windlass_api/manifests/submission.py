@@ -17,6 +17,7 @@ from windlass.plugin.formats import Conversion
 from windlass.registry.kind_sources import KindSources
 from windlass_api.manifests.applyset import ApplySet
 from windlass_api.manifests.batch import Batch, Options
+from windlass_api.manifests.helm_hooks import without_other_hooks
 from windlass_api.manifests.origin import Origin
 from windlass_api.manifests.ownership import Ownership
 from windlass_api.manifests.pruning import Pruner
@@ -33,6 +34,10 @@ class Submission:
         self._manifests = manifests
         self._conversion = conversion or Conversion(())
         self._is_deletion = request.method == "DELETE"
+        self._warnings = list(self._conversion.warnings)
+        if not self._is_deletion:
+            self._manifests, skipped = without_other_hooks(manifests)
+            self._warnings += skipped
         self._subrequests = Subrequests(request)
         namespace = (
             request.value("namespace") or self._conversion.namespace or request.value("defaultNamespace") or "default"
@@ -89,7 +94,7 @@ class Submission:
             if apply_set and apply_set.prune:
                 failed[0].warnings.append("nothing was pruned, because this object failed")
         if results:
-            results[0].warnings += self._conversion.warnings
+            results[0].warnings += self._warnings
         status, summary = summarize(results, dry_run=self._options.dry_run)
         return status, summary | ({"applySet": apply_set.id} if apply_set else {})
 

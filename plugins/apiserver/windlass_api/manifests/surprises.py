@@ -1,24 +1,11 @@
 """Warnings for an apply that succeeds, as in Kubernetes, but does not do what the manifest suggests. Pure."""
 
 from windlass.apimachinery.types import Obj
-from windlass.objects import annotations_of
 from windlass_api.manifests.conflicts import MAX_LISTED
 
-HELM_HOOK = "helm.sh/hook"
 CREATORS = ("windlass-create", "kubectl-create")
 """Field managers that write an object once, and so never remove their keys."""
 SECTIONS = ("data", "binaryData", "stringData")
-
-
-def hook_warnings(declared: Obj) -> list[str]:
-    """Warn about a Helm hook, which may be meant only for a test or for the release's deletion."""
-    annotations = annotations_of(declared)
-    # A dry run cannot validate every object.
-    events = annotations.get(HELM_HOOK) if isinstance(annotations, dict) else None
-    if not events:
-        return []
-    advice = "use `helm install`, or `helm template --no-hooks`"
-    return [f"this Helm hook ({events}) is applied at once, like any other object; {advice}"]
 
 
 def leftover_key_warnings(declared: Obj, before: Obj, applied: Obj) -> list[str]:

@@ -23,8 +23,37 @@ def apply(user, tmp_path):
 
 @pytest.mark.parametrize("options", ["", "--dry-run"])
 def test_apply_warns_about_a_helm_hook(apply, options):
-    metadata = {"name": "a", "annotations": {"helm.sh/hook": "pre-delete"}}
-    assert "this Helm hook (pre-delete) is applied at once" in apply("ConfigMap", options, metadata=metadata)
+    metadata = {"name": "a", "annotations": {"helm.sh/hook": "pre-install,pre-delete"}}
+    warnings = apply("ConfigMap", options, metadata=metadata)
+    assert "this Helm hook (pre-install, pre-delete) is applied at once" in warnings
+
+
+def write_chart(path, **hooks):
+    """Write a ConfigMap for each name, with the events of its hook if it has any."""
+    documents = []
+    for name, events in hooks.items():
+        annotations = {"helm.sh/hook": events} if events else {}
+        metadata = {"name": name, "annotations": annotations}
+        documents.append(json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}))
+    path.write_text("\n---\n".join(documents))
+    return path
+
+
+def test_apply_skips_the_hooks_that_helm_does_not_run_at_an_installation(user, tmp_path):
+    chart = write_chart(tmp_path / "chart.yaml", wipe="post-delete", app="", undo="Pre-Rollback, test")
+    done = user("apply -f", chart)
+    assert (done.code, done.out) == (0, "configmap/app created\n")
+    assert 'skipped ConfigMap "wipe": it is a Helm hook for post-delete' in done.err
+    assert 'skipped ConfigMap "undo": it is a Helm hook for pre-rollback, test' in done.err
+    assert user("get configmap wipe").code == 1
+
+
+def test_files_with_only_skipped_hooks_prune_nothing(user, tmp_path):
+    user.ok("apply -f", write_chart(tmp_path / "chart.yaml", app=""))
+    done = user("apply --prune -f", write_chart(tmp_path / "chart.yaml", wipe="pre-delete"))
+    assert done.code == 1
+    assert "remove its annotation helm.sh/hook" in done.err
+    assert user("get configmap app").code == 0
 
 
 @pytest.mark.parametrize(("command", "kind"), [("configmap", "ConfigMap"), ("secret generic", "Secret")])

@@ -12,7 +12,7 @@ from windlass.apimachinery.meta import annotations_of, namespaced_name
 from windlass.plugin.interfaces.runtime import ContainerStream, RuntimeDriver
 
 AWAITS_ATTACH = "windlass.dev/awaits-attach"
-"""On a pod, "true" holds its first container. With another runtime than Docker, the first attach gets a 409."""
+"""On a pod, "true" holds its first container. Without `EarlyAttaching`, the first attach gets a 409."""
 HOLD_SECONDS = 60.0
 """The container then starts without its client."""
 

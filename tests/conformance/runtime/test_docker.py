@@ -12,6 +12,7 @@ import pytest
 
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.early_attach import AttachesBeforeStart
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.slow_readers import SlowReaders
 from tests.support.suites import without
@@ -41,7 +42,7 @@ def shim_of(dockerd, container_id):
 
 
 @without("test_root_of_a_user_namespace", "test_another_user_of_a_user_namespace")
-class TestDocker(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
+class TestDocker(AttachesBeforeStart, ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture
@@ -118,17 +119,6 @@ class TestDocker(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance)
                 assert [line.content for line in lines] == [text + b"\n" for text in expected[3 - count :]]
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
-
-    async def test_a_client_that_attaches_before_the_start_gets_every_byte(self, driver):
-        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
-            config = self.container("printf '\\377'; echo error >&2; busybox cat", stdin=True, stdin_once=True)
-            container_id = await driver.create_container(sandbox_id, config)
-            stream = await driver.attach_before_start(container_id, stdin=True)
-            await driver.start_container(container_id)
-            await stream.write(b"input")
-            await stream.close_stdin()
-            assert await self.read_all(stream) == {"stdout": b"\xffinput", "stderr": b"error\n"}
-            await stream.close()
 
     async def test_a_submount_of_a_read_only_mount_stays_writable(self, driver, tmp_path):
         below = tmp_path / "below"

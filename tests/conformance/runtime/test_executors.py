@@ -10,6 +10,7 @@ import pytest
 from windlass_oci_runtime.executor import OciExecutor
 
 from tests.meta.reference.usage import BLOCK
+from tests.support.early_attach import AttachesBeforeStart
 from tests.support.manual import text_of
 from tests.support.registries import fake_registry
 from tests.support.saved_images import Saved, entry, layer
@@ -112,7 +113,7 @@ def processes_in(group):
 
 @pytest.mark.crun
 @without(*(SUITE - IN_CI))
-class TestCrun(ExecutorTests):
+class TestCrun(AttachesBeforeStart, ExecutorTests):
     @pytest.fixture
     def executor(self):
         return OciExecutor("crun")

@@ -1,7 +1,10 @@
 """exec and attach for the running containers of the process runtime."""
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+import socket
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
 
 from windlass import Clock, RuntimeDriverError
 from windlass.aio import within
@@ -22,6 +25,8 @@ class Commands:
         self._records = records
         self._clock = clock
         self._launch = launch
+        self._early_clients: dict[str, socket.socket] = {}
+        """By container, the shim's end of a connection that was opened before the start."""
 
     def _check_running(self, container_id: str) -> ContainerStatus:
         found = self._records.container(container_id)
@@ -70,9 +75,32 @@ class Commands:
     async def attach(self, container_id: str, *, stdin: bool) -> AttachStream:
         """Connect to a container's streams."""
         self._check_running(container_id)
+        directory = self._records.container_dir(container_id)
+        return await start_attach(directory, partial(self._exit_code, container_id), stdin=stdin)
 
-        def exit_code() -> int:
-            found = self._records.container(container_id)
-            return found.exit_code if found is not None else LOST_EXIT_CODE
+    def attach_before_start(self, container_id: str, *, stdin: bool) -> AttachStream:
+        """Return a connection whose other end the container's shim will get."""
+        if container_id in self._early_clients:
+            raise RuntimeDriverError("another client is waiting for the container's start", reason="AttachFailed")
+        mine, self._early_clients[container_id] = socket.socketpair()
+        mine.setblocking(False)
+        return AttachStream(mine, partial(self._exit_code, container_id), stdin=stdin)
 
-        return await start_attach(self._records.container_dir(container_id), exit_code, stdin=stdin)
+    @contextmanager
+    def early_client(self, container_id: str) -> Iterator[list[int]]:
+        """Yield the descriptor for the shim, if a client is waiting. It is closed afterwards."""
+        if container_id not in self._early_clients:
+            yield []
+            return
+        with self._early_clients.pop(container_id) as connection:
+            yield [connection.fileno()]
+
+    def forget(self, container_id: str) -> None:
+        """Disconnect a client that waits for a container's start."""
+        connection = self._early_clients.pop(container_id, None)
+        if connection is not None:
+            connection.close()
+
+    def _exit_code(self, container_id: str) -> int:
+        found = self._records.container(container_id)
+        return found.exit_code if found is not None else LOST_EXIT_CODE

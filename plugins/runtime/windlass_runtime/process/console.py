@@ -75,10 +75,14 @@ class Console:
             if len(self._clients) >= MAX_CLIENTS:
                 connection.close()
                 return
-            connection.setblocking(False)
-            client = Client(connection)
-            self._clients.append(client)
-            self._update(client)
+            self.add(connection)
+
+    def add(self, connection: socket.socket) -> None:
+        """Serve a connected client."""
+        connection.setblocking(False)
+        client = Client(connection)
+        self._clients.append(client)
+        self._update(client)
 
     def _update(self, client: Client) -> None:
         """Select a client for reading unless the input buffer is full, and for writing if it has pending output."""

@@ -336,7 +336,8 @@ class ProcessDriver:
                 raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="RunContainerError")
             if found.state is not ContainerState.CREATED:
                 return
-            await self._launcher.run("container", directory, lock, "RunContainerError")
+            with self._commands.early_client(container_id) as clients:
+                await self._launcher.run("container", directory, lock, "RunContainerError", clients)
             self._hub.emit("started", found.sandbox_id, container_id)
             await self._watch_container(container_id, found.sandbox_id)
 
@@ -405,6 +406,7 @@ class ProcessDriver:
         await asyncio.to_thread(self._records.remove, self._records.container_dir(container_id))
         self._watch.forget(container_id)
         self._stats.forget(container_id)
+        self._commands.forget(container_id)
         if found is not None:
             self._hub.emit("removed", found.sandbox_id, container_id)
 
@@ -461,6 +463,10 @@ class ProcessDriver:
     async def attach(self, container_id: str, *, stdin: bool) -> AttachStream:
         """Connect to the container's shim."""
         return await self._commands.attach(container_id, stdin=stdin)
+
+    async def attach_before_start(self, container_id: str, *, stdin: bool) -> AttachStream:
+        """Connect to a created container, so that none of its output is missed."""
+        return self._commands.attach_before_start(container_id, stdin=stdin)
 
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Measure every running container."""

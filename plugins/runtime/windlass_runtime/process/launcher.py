@@ -2,8 +2,8 @@
 
 Starting an interpreter for each container would cost 30 to 50 ms of CPU time, and a fork costs less than 1 ms. The
 launcher exits with the driver, and its children keep running. Requests are JSON on a SEQPACKET socket (descriptor
-number in `argv[1]`). Each carries a socket for the response, and then the launch lock or a command's three standard
-streams.
+number in `argv[1]`). Each carries a socket for the response, and then a command's three standard streams, or
+the launch lock and the connection of any client that has attached before the start.
 
 It is run by path, without site packages: `python -I -S launcher.py FD [isolated]`.
 """
@@ -62,7 +62,8 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int], template: int |
         elif request["kind"] == "sandbox":
             shim.run_sandbox(directory, shim.load(directory))
         elif request["kind"] == "container":
-            shim.run_container(directory, shim.load(directory), report, descriptors[1], template)
+            clients = [socket.socket(fileno=descriptor) for descriptor in descriptors[2:]]
+            shim.run_container(directory, shim.load(directory), report, descriptors[1], template, clients)
         else:
             execs.run_exec(directory, shim.load(directory), request, report, descriptors[1:])
     except BaseException as error:  # noqa: BLE001 - any failure is reported to the driver

@@ -138,11 +138,11 @@ class Launcher:
         async with self._sending:
             await _send(self._socket or self._start(), data, descriptors)
 
-    async def run(self, kind: str, directory: Path, lock: int, reason: str) -> None:
+    async def run(self, kind: str, directory: Path, lock: int, reason: str, clients: Sequence[int] = ()) -> None:
         """Start a sandbox or container under its `launch_lock`. Raises RuntimeDriverError if it does not start."""
         (directory / "run.json").unlink(missing_ok=True)  # of an earlier boot of the machine
         for _ in range(2):
-            responses = await self.send({"kind": kind, "directory": str(directory)}, [lock])
+            responses = await self.send({"kind": kind, "directory": str(directory)}, [lock, *clients])
             with responses:
                 problem, _ = await receive(responses)
             if problem:

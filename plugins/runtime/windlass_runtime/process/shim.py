@@ -16,7 +16,7 @@ import selectors
 import signal
 import socket
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -26,7 +26,7 @@ from windlass_runtime.linux import become, cgroups, defaults, pausing, rootfs, u
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.linux.hooks import Hooks
 from windlass_runtime.process import external, frames
-from windlass_runtime.process.console import Console, send_exit
+from windlass_runtime.process.console import Client, Console, send_exit
 from windlass_runtime.process.crilog import LogWriter
 from windlass_runtime.process.files import boot_id, open_pipes, read_bytes, start_time, write_json
 from windlass_runtime.process.spawning import Child, spawn
@@ -275,9 +275,17 @@ class Pump:
 
 
 def run_container(
-    directory: Path, config: Config, report: socket.socket, lock: int, template: int | None = None
+    directory: Path,
+    config: Config,
+    report: socket.socket,
+    lock: int,
+    template: int | None,
+    clients: Sequence[socket.socket],
 ) -> None:
-    """Start the container, release the launch lock, report, and stay until the container has exited."""
+    """Start the container, release the launch lock, report, and stay until the container has exited.
+
+    `clients` have attached before the start.
+    """
     stages = {hook["stage"] for hook in (config.get("cdi") or {}).get("hooks", ())}
     hooks = Hooks(directory, config) if stages else None
     try:
@@ -293,11 +301,12 @@ def run_container(
             hooks.after_exit()
         _write_exit(directory, START_ERROR, "StartError", problem.decode(errors="replace"))
         report.send(problem)
+        send_exit([Client(connection) for connection in clients], START_ERROR)
         return
     mine = os.getpid()
     run = {"pid": child.pid, "start": start_time(child.pid), "shim": mine, "shim_start": start_time(mine)}
     started = {**run, "boot": boot_id(), "started_at": time.time()}
-    has_own_work = streams.stdin >= 0 or "poststop" in stages
+    has_own_work = streams.stdin >= 0 or bool(clients) or "poststop" in stages
     if "launch" in config and not external.reap_others(child.pid):
         has_own_work = True  # a waiter would report the exit of any child as the container's
     if config["namespaces"] and not has_own_work and resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= MONITOR_FILES:
@@ -306,6 +315,8 @@ def run_container(
         write_json(directory / "run.json", {**started, "pipes": pipes})
         waiter.run(directory.parents[1], directory.name, status=status_writer, held=pipes)  # closes `lock` and `report`
     pump = Pump(directory, config, streams, ended=os.pidfd_open(child.pid))
+    for connection in clients:
+        pump.console.add(connection)
     write_json(directory / "run.json", started)
     os.close(lock)
     report.close()

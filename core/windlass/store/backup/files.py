@@ -3,17 +3,19 @@
 import asyncio
 import io
 import os
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
-from typing import IO
+from typing import IO, TypeAlias
 
 from windlass.clock import Clock
 from windlass.errors import BackupError
 from windlass.files import atomic_file
 from windlass.store.backup import encryption
-from windlass.store.backup.format import Summary
-from windlass.store.backup.transfer import back_up
+from windlass.store.backup.encryption import EncryptingWriter, Kdf
+from windlass.store.backup.format import Output, Summary
+from windlass.store.backup.transfer import retry_if_compacted, write_backup
 from windlass.store.interface import Store
 from windlass.store.zookeeper.url import CREDENTIALS_FILE, ENVIRONMENT
 
@@ -22,6 +24,8 @@ OPTIONS_FILE = "cluster.json"
 CONFIG_FILE = "config.toml"
 INHERITED_FILE = "inherited.json"
 PLAIN_FILES = (CREDENTIALS_FILE, OPTIONS_FILE, INHERITED_FILE)
+Write: TypeAlias = Callable[[Output], Awaitable[Summary]]
+"""One attempt at a backup."""
 
 
 def collect_keys(data_dir: Path, config: Path | None) -> dict[str, bytes]:
@@ -40,7 +44,7 @@ def collect_keys(data_dir: Path, config: Path | None) -> dict[str, bytes]:
     return files
 
 
-async def save_backup(
+async def save_backup(  # noqa: PLR0913 - the options of the file
     store: Store,
     path: Path,
     clock: Clock,
@@ -48,21 +52,33 @@ async def save_backup(
     passphrase: str = "",
     keys: Mapping[str, bytes] | None = None,
     saved: Mapping[str, bytes] | None = None,
+    kdf: Kdf = Kdf.SMALL_SCRYPT,
 ) -> Summary:
     """Replace `path` with a backup that only its owner can read. `keys` need a passphrase. Raises BackupError."""
+    write = partial(write_backup, store, clock=clock, saved=saved or {})
+    if not passphrase:
+        return await save_with(path, write)
+    encrypting = partial(EncryptingWriter, files=keys or {}, passphrase=passphrase, kdf=kdf)
+    return await save_with(path, partial(write_encrypted, write, encrypting))
+
+
+async def save_with(path: Path, write: Write) -> Summary:
+    """Replace `path` with what `write` produces, and wait for the disk. Raises BackupError."""
     try:
         with ExitStack() as unfinished:
             file = unfinished.enter_context(atomic_file(path, sync=True))
-            if passphrase:
-                plain = io.BytesIO()
-                summary = await back_up(store, plain, clock, saved)
-                content = await asyncio.to_thread(encryption.encrypt, plain.getvalue(), keys or {}, passphrase)
-                await asyncio.to_thread(file.write, content)
-            else:
-                summary = await back_up(store, file, clock, saved)
-            await asyncio.to_thread(unfinished.pop_all().close)  # waits for the disk
+            summary = await retry_if_compacted(file, partial(write, file))
+            await asyncio.to_thread(unfinished.pop_all().close)
     except OSError as error:
         raise BackupError(f"cannot write {path}: {error.strerror}") from error
+    return summary
+
+
+async def write_encrypted(write: Write, encrypting: Callable[[Output], EncryptingWriter], output: Output) -> Summary:
+    """Encrypt what `write` produces. Each attempt needs a new salt, and so a new writer."""
+    writer = await asyncio.to_thread(encrypting, output)
+    summary = await write(writer)
+    writer.end()
     return summary
 
 

@@ -18,7 +18,7 @@ import hashlib
 import zlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import IO, Any, NamedTuple
+from typing import IO, Any, NamedTuple, Protocol
 
 import orjson
 
@@ -57,10 +57,22 @@ class Summary:
     revision: int
 
 
+class Output(Protocol):
+    """Where a backup is written: a binary file, or a layer above one."""
+
+    def write(self, data: bytes, /) -> object:
+        """Append the data. Blocks."""
+        ...
+
+    def flush(self) -> object:
+        """Pass on what is buffered. Blocks."""
+        ...
+
+
 class BackupWriter:
     """Writes a backup into a binary file. It is incomplete until `end` is called."""
 
-    def __init__(self, file: IO[bytes], made: str) -> None:
+    def __init__(self, file: Output, made: str) -> None:
         self._made = made
         self._gzip = gzip.GzipFile(fileobj=file, mode="wb", compresslevel=COMPRESSION, mtime=0)
         self._sha = hashlib.sha256()

@@ -8,17 +8,18 @@ therefore derived from the time, at a rate that no store keeps up with.
 """
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import aclosing, closing, suppress
+from functools import partial
 from itertools import islice
-from typing import IO
+from typing import IO, TypeVar
 
 import orjson
 
 from windlass.aio import every
 from windlass.clock import Clock, SystemClock, rfc3339
 from windlass.errors import BackupError, CompactedError, RevisionMismatchError, StoreUnavailableError
-from windlass.store.backup.format import DELETE, OBJECT, PUT, BackupReader, BackupWriter, Record, Summary
+from windlass.store.backup.format import DELETE, OBJECT, PUT, BackupReader, BackupWriter, Output, Record, Summary
 from windlass.store.identity import IDENTITY
 from windlass.store.interface import (
     LARGEST_VALUE_BYTES,
@@ -30,7 +31,10 @@ from windlass.store.interface import (
 )
 from windlass.store.sequences import batches
 
+T = TypeVar("T")
 PAGE = 500
+BACKUP_PAGE = 16
+"""A server takes backups, and a page of the largest objects must fit into its memory."""
 BATCH_SIZE = 64
 MAX_ATTEMPTS = 3
 HEADROOM = 1 << 30
@@ -51,33 +55,62 @@ async def back_up(store: Store, file: IO[bytes], clock: Clock, saved: Mapping[st
 
     Raises BackupError when history is trimmed faster than it is read.
     """
+    return await retry_if_compacted(file, partial(write_backup, store, file, clock, saved or {}))
+
+
+async def retry_if_compacted(file: IO[bytes], attempt: Callable[[], Awaitable[Summary]]) -> Summary:
+    """Empty the file and call `attempt`, until that succeeds. Raises BackupError."""
     for _ in range(MAX_ATTEMPTS):
         file.seek(0)
         file.truncate()
-        with closing(BackupWriter(file, rfc3339(clock.now()))) as writer, suppress(CompactedError):
-            return await _write(store, writer, saved or {})
+        with suppress(CompactedError):
+            return await attempt()
     raise BackupError("the store's history was compacted faster than the backup could read it; try again")
 
 
-async def _write(store: Store, writer: BackupWriter, saved: Mapping[str, bytes]) -> Summary:
+async def write_backup(
+    store: Store, output: Output, clock: Clock, saved: Mapping[str, bytes], omitted: tuple[str, ...] = ()
+) -> Summary:
+    """Make one attempt at a backup, without the keys that have an `omitted` prefix. Raises CompactedError."""
     if await store.get(UNFINISHED) is not None:
         raise BackupError("a restore into this store did not finish, so its data is incomplete")
+
+    def is_wanted(key: str) -> bool:
+        return key != IDENTITY and not key.startswith(omitted)
+
+    with closing(BackupWriter(output, rfc3339(clock.now()))) as writer:
+        start = await _write_objects(store, writer, is_wanted)
+        until = await store.barrier()
+        if until > start:
+            await _write_changes(store, writer, start, until, is_wanted)
+        await _in_thread(partial(writer.write_saved, saved))
+        return await _in_thread(partial(writer.end, max(start, until)))
+
+
+async def _write_objects(store: Store, writer: BackupWriter, is_wanted: Callable[[str], bool]) -> int:
+    """Return the revision at which the listing began."""
     start = None
     after = ""
     more = True
     while more:
-        page = await store.list("", limit=PAGE, after=after)
+        page = await store.list("", limit=BACKUP_PAGE, after=after)
         start = page.revision if start is None else start
-        found = [Record(OBJECT, item.key, item.value, item.revision) for item in page.items if item.key != IDENTITY]
-        await asyncio.to_thread(_write_all, writer, found)
+        found = [Record(OBJECT, item.key, item.value, item.revision) for item in page.items if is_wanted(item.key)]
+        await _in_thread(partial(_write_all, writer, found))
         more = page.more
         after = page.items[-1].key if page.items else after
     assert start is not None
-    until = await store.barrier()
-    if until > start:
-        await _write_changes(store, writer, start, until)
-    await asyncio.to_thread(writer.write_saved, saved)
-    return await asyncio.to_thread(writer.end, max(start, until))
+    return start
+
+
+async def _in_thread(write: Callable[[], T]) -> T:
+    """Let a write end before a cancellation closes the compressor and the file under it."""
+    writing = asyncio.get_running_loop().run_in_executor(None, write)
+    try:
+        return await asyncio.shield(writing)
+    except asyncio.CancelledError:
+        await asyncio.gather(writing, return_exceptions=True)
+        raise
 
 
 def _write_all(writer: BackupWriter, records: Iterable[Record]) -> None:
@@ -85,10 +118,12 @@ def _write_all(writer: BackupWriter, records: Iterable[Record]) -> None:
         writer.write(record)
 
 
-async def _write_changes(store: Store, writer: BackupWriter, since: int, until: int) -> None:
+async def _write_changes(
+    store: Store, writer: BackupWriter, since: int, until: int, is_wanted: Callable[[str], bool]
+) -> None:
     async with aclosing(store.watch(since)) as changes:  # type: ignore[type-var]  # stores' watches are generators
         async for item in changes:
-            if isinstance(item, Change) and item.revision <= until and item.key != IDENTITY:
+            if isinstance(item, Change) and item.revision <= until and is_wanted(item.key):
                 put = item.type is ChangeType.PUT
                 value = item.value if put else b""
                 writer.write(Record(PUT if put else DELETE, item.key, value, item.revision))

@@ -22,7 +22,7 @@ from windlass.errors import BackupError
 from windlass.plugin.restoring import collect_files, rules_of
 from windlass.store import identity
 from windlass.store.backup import transfer
-from windlass.store.backup.encryption import read_passphrase
+from windlass.store.backup.encryption import affordable_kdf, read_passphrase
 from windlass.store.backup.files import collect_keys, open_backup, save_backup
 from windlass.store.backup.format import Summary
 from windlass.store.interface import SkipsUnreadable, Store
@@ -83,7 +83,9 @@ def backup(
 
     async def save(opened: Store) -> Summary:
         await access.marker.check_contents(opened)
-        summary = await save_backup(opened, file, SystemClock(), passphrase=passphrase, keys=keys, saved=saved)
+        summary = await save_backup(
+            opened, file, SystemClock(), passphrase=passphrase, keys=keys, saved=saved, kdf=affordable_kdf()
+        )
         if isinstance(opened, SkipsUnreadable):
             for key in opened.unreadable_keys:
                 click.echo(f"warning: {key!r} is unreadable and is not in the backup", err=True)

@@ -62,7 +62,7 @@ async def test_a_restored_cluster_leaves_the_directory_alone_until_it_takes_over
 
 
 async def test_the_api_server_takes_configured_backups(tmp_path, monkeypatch):
-    monkeypatch.setattr(encryption, "SCRYPT_COST", 16)
+    monkeypatch.setattr(encryption, "SMALL_SCRYPT_COST", 16)
     config, directory = tmp_path / "windlass.toml", tmp_path / "backups"
     (tmp_path / "passphrase").write_text("words\n")
     config.write_text(

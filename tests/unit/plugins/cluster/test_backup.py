@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 import shutil
 import stat
 from unittest import mock
@@ -210,8 +211,8 @@ class TestKeys:
             run("restore", file, "--data-dir", tmp_path / "new")
 
     def test_a_newer_format_is_rejected(self, file, tmp_path):
-        file.write_bytes(file.read_bytes().replace(b'"version":1', b'"version":2', 1))
-        with pytest.raises(BackupError, match="has version 2"):
+        file.write_bytes(re.sub(rb'"version":\d', b'"version":3', file.read_bytes(), count=1))
+        with pytest.raises(BackupError, match="has version 3"):
             run("restore", file, "--data-dir", tmp_path / "new")
 
 

@@ -62,6 +62,10 @@ class StoreUnavailableError(WindlassError):
     """The store was not reachable within the deadline. Nothing is known to have been written."""
 
 
+class StoreFullError(StoreUnavailableError):
+    """The store's disk is full, and it keeps its last space for more urgent writes, such as deletions."""
+
+
 class UnusableStoreError(StoreUnavailableError):
     """The store cannot be used until an administrator acts, so a retry is pointless. The message says what to do."""
 

@@ -10,6 +10,7 @@ from prometheus_client.registry import Collector
 from windlass.errors import StoreUnavailableError
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.interface import SkipsUnreadable, Store
+from windlass.store.urgency import KeepsReserve
 
 if TYPE_CHECKING:
     from windlass.store.backup.schedule import ScheduledBackups
@@ -29,7 +30,7 @@ class StoreStatus(Collector):
         """Why the latest attempt to open the store failed, or ''."""
 
     async def check(self) -> None:
-        """Raise StoreUnavailableError unless the store is open and accepts writes."""
+        """Raise StoreUnavailableError unless the store is open and accepts at least deletions."""
         if self.opening_error:
             raise StoreUnavailableError(self.opening_error)
         await self._store.ping()
@@ -38,6 +39,8 @@ class StoreStatus(Collector):
 
     def warnings(self) -> Iterator[str]:
         """Yield the problems that need an administrator but leave the server ready."""
+        if isinstance(self._store, KeepsReserve) and self._store.shortage:
+            yield self._store.shortage
         if keys := self._unreadable_keys():
             named = ", ".join(map(repr, keys[:NAMED_KEYS])) + (", ..." if len(keys) > NAMED_KEYS else "")
             yield f"unreadable objects in the store, which the API does not serve ({len(keys)}): {named}"

@@ -85,7 +85,10 @@ def compose(
 
 def _store(options: ServerOptions, plugins: PluginManager) -> Store:
     config = {"url": options.store, "data_dir": str(options.data_dir), "workers": options.workers}
-    store: Store = plugins.driver(hookspecs.register_stores, options.store.partition("://")[0], config)
+    scheme = options.store.partition("://")[0]
+    if scheme == "sqlite":
+        config["reserve"] = True  # commands open the store too, and leave its space to the server
+    store: Store = plugins.driver(hookspecs.register_stores, scheme, config)
     return store
 
 

@@ -4,27 +4,25 @@ It is for tests and is the simplest implementation of the contract.
 """
 
 import asyncio
-from collections import deque
 from collections.abc import AsyncIterator
 
 from windlass.errors import CompactedError, GuardError, KeyExistsError, RevisionMismatchError, TooLargeError
+from windlass.store.history import History
 from windlass.store.interface import LARGEST_VALUE_BYTES, Change, ChangeType, Guard, Page, Progress, Stored
-from windlass.store.sequences import changes_after
 
 HISTORY = 100_000
+HISTORY_BYTES = 32 << 20
 
 
 class MemoryStore:
-    """Implements `Store` with a dict and a deque of changes."""
+    """Implements `Store` with a dict and a history of changes."""
 
     max_value_bytes = LARGEST_VALUE_BYTES
 
     def __init__(self, history: int = HISTORY) -> None:
         self._items: dict[str, Stored] = {}
-        self._changes: deque[Change] = deque()
-        self._history = history
+        self._history = History(history, HISTORY_BYTES)
         self._revision = 0
-        self._compacted = 0
         self._changed = asyncio.Event()
         self._closed = False
 
@@ -79,12 +77,12 @@ class MemoryStore:
         if since > self._revision:
             raise CompactedError(f"revision {since} is ahead of the store, which is at {self._revision}")
         while not self._closed:
-            if position < self._compacted:
+            if position < self._history.start:
                 raise CompactedError(
-                    f"revision {position} has been compacted: history begins after revision {self._compacted}"
+                    f"revision {position} has been compacted: history begins after revision {self._history.start}"
                 )
             changed = self._changed
-            for change in changes_after(self._changes, position):
+            for change in self._history.after(position):
                 yield change
                 position = change.revision
             if position >= self._revision:
@@ -97,14 +95,13 @@ class MemoryStore:
 
     async def compact(self, keep: int) -> None:
         """See `Store.compact`."""
-        while len(self._changes) > keep:
-            self._compacted = self._changes.popleft().revision
+        self._history.trim(keep)
 
     async def advance(self, revision: int) -> None:
         """See `Store.advance`."""
         if revision > self._revision:
-            self._revision = self._compacted = revision
-            self._changes.clear()
+            self._revision = revision
+            self._history.restart(revision)
             self._wake()
 
     async def ping(self) -> None:
@@ -131,9 +128,7 @@ class MemoryStore:
         return self._revision
 
     def _record(self, change: Change) -> None:
-        self._changes.append(change)
-        while len(self._changes) > self._history:
-            self._compacted = self._changes.popleft().revision
+        self._history.append(change)
         self._wake()
 
     def _wake(self) -> None:

@@ -28,7 +28,9 @@ def _sqlite(context: StoreContext) -> Store:
 
     shared = context.workers > 1
     path = context.data_dir / FILE_NAME
-    return SqliteStore(path, shared=shared, verify=context.config.get("verify", True), convert=not shared)
+    verify = context.config.get("verify", True)
+    reserve = context.config.get("reserve", False)
+    return SqliteStore(path, shared=shared, verify=verify, convert=not shared, reserve=reserve)
 
 
 def _zookeeper(context: StoreContext) -> Store:

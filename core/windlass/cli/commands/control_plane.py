@@ -62,6 +62,7 @@ CREATED_ENTRIES = frozenset(
         "state.db-wal",
         "state.db-shm",
         ".state.db.lock",
+        ".state.db.reserve",
         "state.key",
         "admin.kubeconfig",
         "manager.kubeconfig",

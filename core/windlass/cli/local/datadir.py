@@ -20,6 +20,7 @@ OWN_ENTRIES = (
     "state.db-wal",
     "state.db-shm",
     ".state.db.lock",
+    ".state.db.reserve",
     "used-stores",
     "zookeeper.credentials",
     "admin.kubeconfig",

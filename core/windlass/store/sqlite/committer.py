@@ -10,57 +10,51 @@ import sqlite3
 import threading
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import nullcontext, suppress
 from dataclasses import dataclass
-from pathlib import Path
 
 from windlass.errors import StoreUnavailableError, WindlassError
 from windlass.logs import get_logger
 from windlass.store.interface import Change
-from windlass.store.sqlite.database import connect, last_revision
-from windlass.store.sqlite.file import describe_failure, write_lock
-from windlass.store.sqlite.group import Group, Outcome, Request, compact
+from windlass.store.sqlite.group import Operation, Outcome, Request
+from windlass.store.sqlite.writer import Writer
 
 GROUP = 256
-CHECKPOINT_BYTES = 512 * 1024
-"""A checkpoint runs after this many bytes of values. It takes a few milliseconds, while the loop sends responses."""
-COMPACT_EVERY = 20_000
-KEEP_CHANGES = 50_000
-KEEP_SECONDS = 300.0
-"""Changes stay for one to two such periods, unless there are too many.
-
-Otherwise a quiet cluster's file grows for days.
-"""
+GROUP_BYTES = 1 << 20
+"""A group takes no further commit once its values have this size, which limits the WAL."""
+QUEUE_BYTES = 16 << 20
+"""Beyond this, a commit waits outside the queue, where cancelling it frees its value."""
+FIRST_MAINTENANCE_SECONDS = 0.5
+"""Leaves the start of the server alone."""
+MAINTENANCE_SECONDS = 5.0
+FAILED_MAINTENANCE_SECONDS = 60.0
 log = get_logger(__name__)
 
 
 @dataclass(slots=True)
 class _Commit:
     operation: Request
+    size_bytes: int
     future: "asyncio.Future[int]"
 
 
 class Committer:
     """Commits operations in groups. `on_commit` is called on the loop with the changes of each group, in order.
 
-    `shared` means that other processes write too. Each transaction then holds `write_lock`, and checkpoints are left to
-    COMMIT.
+    `maintains`: call `Writer.maintain` from time to time, between two groups.
     """
 
-    def __init__(self, path: Path, on_commit: Callable[[Sequence[Change]], None], *, shared: bool) -> None:
-        self._path = path
-        self._connection = connect(path)
-        self.failure: StoreUnavailableError | None = None
-        """Why the latest failed transaction failed. The store clears it."""
+    def __init__(
+        self, writer: Writer, on_commit: Callable[[Sequence[Change]], None], *, maintains: bool = False
+    ) -> None:
+        self.writer = writer
         self._loop = asyncio.get_running_loop()
         self._on_commit = on_commit
-        self._shared = shared
         self._pending: list[_Commit] = []
         self._queue: queue.SimpleQueue[_Commit | None] = queue.SimpleQueue()
-        self._since_compaction = 0
-        self._period = (time.monotonic(), last_revision(self._connection))
-        """When the current period began, and the revision at that time."""
-        self._bytes_since_checkpoint = 0
+        self._queued_bytes = 0
+        self._has_capacity = asyncio.Event()
+        self._is_closed = False
+        self._maintenance_at = time.monotonic() + FIRST_MAINTENANCE_SECONDS if maintains else None
         self._thread = threading.Thread(target=self._work, name="sqlite-writer", daemon=True)
         self._thread.start()
 
@@ -69,17 +63,30 @@ class Committer:
 
         The result is its revision once it is durable, or 0 if it changes no key.
         """
+        if self._queued_bytes >= QUEUE_BYTES:
+            return self._commit_later(operation)
         if not self._pending:
             self._loop.call_soon(self._enqueue_pending)
+        size_bytes = len(operation.value or b"") if isinstance(operation, Operation) else 0
+        self._queued_bytes += size_bytes
         future: asyncio.Future[int] = self._loop.create_future()
-        self._pending.append(_Commit(operation, future))
+        self._pending.append(_Commit(operation, size_bytes, future))
         return future
 
     async def close(self) -> None:
         """Finish what is queued and end the thread."""
+        self._is_closed = True
         self._enqueue_pending()
         self._queue.put(None)
         await asyncio.to_thread(self._thread.join)
+
+    async def _commit_later(self, operation: Request) -> int:
+        while self._queued_bytes >= QUEUE_BYTES:
+            self._has_capacity.clear()
+            await self._has_capacity.wait()
+        if self._is_closed:
+            raise StoreUnavailableError("the SQLite store is not open")
+        return await self.commit(operation)
 
     def _enqueue_pending(self) -> None:
         for commit in self._pending:
@@ -89,71 +96,49 @@ class Committer:
     def _work(self) -> None:
         ended = False
         while not ended:
-            group, ended = self._next_group()
-            if group:
-                outcomes = self._run(group)
-                self._loop.call_soon_threadsafe(self._complete, group, outcomes)
-                self._checkpoint_if_due(outcomes)
-        self._connection.close()
+            self._maintain_if_due()
+            ended = self._run_next_group()
+        self.writer.close()
+
+    def _run_next_group(self) -> bool:
+        """Return whether the committer was closed."""
+        group, ended = self._next_group()
+        if group:
+            outcomes = self.writer.run([commit.operation for commit in group])
+            self._loop.call_soon_threadsafe(self._complete, group, outcomes)
+            self.writer.checkpoint_if_due()
+        return ended
 
     def _next_group(self) -> tuple[list[_Commit], bool]:
         group: list[_Commit] = []
-        while len(group) < GROUP:
+        size_bytes = 0
+        timeout = None if self._maintenance_at is None else max(self._maintenance_at - time.monotonic(), 0)
+        while len(group) < GROUP and size_bytes < GROUP_BYTES:
             try:
-                item = self._queue.get(block=not group)
+                item = self._queue.get(block=not group, timeout=timeout)
             except queue.Empty:
                 break
             if item is None:
                 return group, True
             group.append(item)
+            size_bytes += item.size_bytes
         return group, False
 
-    def _run(self, group: list[_Commit]) -> Sequence[Outcome]:
-        """Run a group in one transaction, and return the outcome of each operation."""
-        try:
-            with write_lock(self._path) if self._shared else nullcontext():
-                return self._transact(group)
-        except (sqlite3.Error, OSError) as error:
-            log.warning("sqlite_commit_failed", error=str(error), commits=len(group))
-            failure = self.failure = describe_failure(self._path, "commit to", error)
-            return [failure] * len(group)
-
-    def _transact(self, group: list[_Commit]) -> Sequence[Outcome]:
-        try:
-            self._connection.execute("BEGIN IMMEDIATE")
-            outcomes = Group(self._connection, [commit.operation for commit in group]).apply()
-            self._compact_if_due(len(group))
-            self._connection.execute("COMMIT")
-        except sqlite3.Error:
-            with suppress(sqlite3.Error):  # after most I/O errors SQLite has rolled back already
-                self._connection.execute("ROLLBACK")
-            raise
-        return outcomes
-
-    def _compact_if_due(self, commits: int) -> None:
-        self._since_compaction += commits
-        if self._since_compaction >= COMPACT_EVERY:
-            compact(self._connection, KEEP_CHANGES)
-            self._since_compaction = 0
-        began, first = self._period
-        if time.monotonic() - began >= KEEP_SECONDS:
-            last = last_revision(self._connection)
-            compact(self._connection, last - first)
-            self._period = (time.monotonic(), last)
-
-    def _checkpoint_if_due(self, outcomes: Sequence[Outcome]) -> None:
-        self._bytes_since_checkpoint += sum(len(outcome.value) for outcome in outcomes if isinstance(outcome, Change))
-        if self._shared or self._bytes_since_checkpoint < CHECKPOINT_BYTES:
+    def _maintain_if_due(self) -> None:
+        if self._maintenance_at is None or time.monotonic() < self._maintenance_at:
             return
-        self._bytes_since_checkpoint = 0
         try:
-            self._connection.executescript("PRAGMA wal_checkpoint(PASSIVE)")
-        except sqlite3.Error as error:
-            log.warning("sqlite_checkpoint_failed", error=str(error))  # the WAL still has the data
+            delay = 0 if self.writer.maintain() else MAINTENANCE_SECONDS
+        except (sqlite3.Error, OSError) as error:
+            log.warning("sqlite_maintenance_failed", error=str(error))
+            delay = FAILED_MAINTENANCE_SECONDS
+        self._maintenance_at = time.monotonic() + delay
 
     def _complete(self, group: list[_Commit], outcomes: Sequence[Outcome]) -> None:
         self._on_commit([outcome for outcome in outcomes if isinstance(outcome, Change)])
+        self._has_capacity.set()
         for commit, outcome in zip(group, outcomes, strict=True):
+            self._queued_bytes -= commit.size_bytes
             if commit.future.done():
                 continue
             if isinstance(outcome, WindlassError):

@@ -1,8 +1,10 @@
 """The database file: schema, and every statement that the store runs. Synchronous; called from the store's threads."""
 
+import errno
 import sqlite3
-from collections.abc import Iterable
+from contextlib import closing
 from pathlib import Path
+from typing import NamedTuple
 
 from windlass.store.interface import Change, ChangeType, Stored
 
@@ -27,6 +29,8 @@ BUSY_TIMEOUT_MS = 5000
 PAGE_BYTES = 2048
 """The page size of new files. Even the renewal of a Lease writes three whole pages. Smaller ones cost more CPU time."""
 AUTOMATIC_CHECKPOINT_BYTES = 16 << 20
+KEPT_WAL_BYTES = 16 << 20
+"""A WAL that has grown beyond this is truncated when it begins again."""
 STATEMENTS = 160
 """The number of cached prepared statements: inserts of 1 to 64 rows into two tables, and the few others."""
 LAST = "\U0010ffff"
@@ -36,6 +40,28 @@ _SELECT = "SELECT key, CAST(value AS BLOB), revision, create_revision FROM objec
 _PAGE = _SELECT + " WHERE key {} ? AND key < ? ORDER BY key LIMIT ?"
 PAGE_FROM = _PAGE.format(">=")
 PAGE_AFTER = _PAGE.format(">")
+_CHANGES = (
+    "SELECT type, key, value, revision, create_revision FROM changes WHERE revision > ? ORDER BY revision LIMIT ?"
+)
+_SIZES = """
+SELECT page_size, page_size * page_count, page_size * freelist_count \
+FROM pragma_page_size, pragma_page_count, pragma_freelist_count
+"""
+_NO_SPACE = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE, sqlite3.SQLITE_IOERR_WRITE)
+"""The second is that of the WAL's index, and the third that of a quota."""
+
+
+class Sizes(NamedTuple):
+    """The size of a database, of which `free_bytes` are in unused pages."""
+
+    page_bytes: int
+    total_bytes: int
+    free_bytes: int
+
+    @property
+    def used_bytes(self) -> int:
+        """The size without the unused pages."""
+        return self.total_bytes - self.free_bytes
 
 
 def initialize(connection: sqlite3.Connection) -> None:
@@ -62,12 +88,25 @@ def connect(path: Path) -> sqlite3.Connection:
         connection.execute("PRAGMA secure_delete = FAST")
         (page_bytes,) = connection.execute("PRAGMA page_size").fetchone()
         connection.execute(f"PRAGMA wal_autocheckpoint = {AUTOMATIC_CHECKPOINT_BYTES // page_bytes}")
+        connection.execute(f"PRAGMA journal_size_limit = {KEPT_WAL_BYTES}")
         # Otherwise a statement of many rows creates a file for its undo log.
         connection.execute("PRAGMA temp_store = MEMORY")
     except sqlite3.Error:
         connection.close()
         raise
     return connection
+
+
+def sizes(connection: sqlite3.Connection) -> Sizes:
+    """Return the size of the database, with what the open transaction has changed."""
+    return Sizes(*connection.execute(_SIZES).fetchone())
+
+
+def lacks_space(error: sqlite3.Error | OSError) -> bool:
+    """Return whether a full disk may be the cause of an error."""
+    if isinstance(error, OSError):
+        return error.errno in (errno.ENOSPC, errno.EDQUOT)
+    return getattr(error, "sqlite_errorcode", 0) in _NO_SPACE
 
 
 def format_version(connection: sqlite3.Connection) -> int:
@@ -106,13 +145,18 @@ def read_page(connection: sqlite3.Connection, prefix: str, after: str, limit: in
     return [Stored(*row) for row in (rows[:limit] if more else rows)], revision, more
 
 
-def read_changes(connection: sqlite3.Connection, since: int, limit: int) -> list[Change]:
-    """Read changes after a revision, in order."""
-    rows: Iterable[tuple[str, str, bytes, int, int]] = connection.execute(
-        "SELECT type, key, value, revision, create_revision FROM changes WHERE revision > ? ORDER BY revision LIMIT ?",
-        (since, limit),
-    )
-    return [
-        Change(ChangeType(kind), key, value, revision, created or revision)
-        for kind, key, value, revision, created in rows
-    ]
+def read_history(connection: sqlite3.Connection, since: int, limit: int, limit_bytes: int) -> tuple[list[Change], int]:
+    """Read changes after a revision until one of the limits is reached.
+
+    Also return the newest compacted revision, or 0 if the changes continue `since` without a gap.
+    """
+    changes: list[Change] = []
+    with closing(connection.execute(_CHANGES, (since, limit))) as rows:
+        for kind, key, value, revision, created in rows:
+            changes.append(Change(ChangeType(kind), key, value, revision, created or revision))
+            limit_bytes -= len(value)
+            if limit_bytes <= 0:
+                break
+    if changes and changes[0].revision == since + 1:
+        return changes, 0
+    return changes, compacted_revision(connection)

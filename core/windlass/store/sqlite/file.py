@@ -13,13 +13,12 @@ from windlass.files import sync_directory
 from windlass.store.sqlite import database
 from windlass.store.sqlite.encryption import KEY_FILE, load_key, mark_encrypted
 from windlass.store.sqlite.layout import convert_layout
+from windlass.store.sqlite.spare_files import SpareFiles
 
 FILE_NAME = "state.db"
 SUFFIXES = ("-wal", "-shm", "-journal", "")
 """The suffixes of a database's files."""
 TABLES = frozenset({"objects", "changes", "compaction"})
-MIN_FREE_BYTES = 2 << 20
-"""Less free space than this is not enough for the largest object."""
 LOCK_RETRY_SECONDS = 0.001
 RESTORE_ADVICE = (
     "Restore a backup with `windlass restore FILE --force`, which keeps the damaged file under another name"
@@ -59,7 +58,8 @@ def open_database(path: Path, *, verify: bool, convert: bool = False) -> sqlite3
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with write_lock(path):
             _create_unless_present(path)
-        connection = database.connect(path)
+            SpareFiles(path).reuse_log()
+        connection = _connect(path)
         try:
             _check(connection, path, verify=verify)
             if convert:
@@ -80,18 +80,14 @@ def describe_failure(path: Path, action: str, error: sqlite3.Error | OSError) ->
     return StoreUnavailableError(f"SQLite could not {action} {path}: {error}")
 
 
-def check_writable(path: Path, inode: int) -> None:
-    """Raise StoreUnavailableError if the open file has lost its name, or if its file system is full."""
+def check_present(path: Path, inode: int) -> None:
+    """Raise StoreUnavailableError if the open file has lost its name."""
     try:
         replaced = path.stat().st_ino != inode
-        disk = os.statvfs(path)
     except OSError as error:
         raise StoreUnavailableError(f"{path} is no longer accessible: {error.strerror}") from error
     if replaced:
         raise StoreUnavailableError(f"{path} was replaced while it was open; restart the API server")
-    free = disk.f_frsize * (disk.f_bfree if os.geteuid() == 0 else disk.f_bavail)
-    if disk.f_blocks and free < MIN_FREE_BYTES:
-        raise StoreUnavailableError(f"the disk of {path} is full ({free} bytes free); free some space")
 
 
 def move_aside(path: Path, label: str) -> Path:
@@ -102,7 +98,21 @@ def move_aside(path: Path, label: str) -> Path:
         part = Path(f"{path}{suffix}")
         if part.exists():
             part.rename(f"{target}{suffix}")
+    SpareFiles(path).remove()
     return target
+
+
+def _connect(path: Path) -> sqlite3.Connection:
+    """Connect, also on a full disk."""
+    while True:
+        try:
+            return database.connect(path)
+        except sqlite3.Error as error:
+            spare_files = SpareFiles(path)
+            if not (database.lacks_space(error) and spare_files.release_padding()):
+                raise
+            with write_lock(path):
+                spare_files.reuse_log()  # the failed connection may have deleted it
 
 
 def _create_unless_present(path: Path) -> None:

@@ -25,10 +25,6 @@ INSERT INTO objects ({_COLUMNS}) SELECT {_COLUMNS} FROM previous;
 DROP TABLE previous;
 COMMIT;
 """  # noqa: S608 - only constants
-_SIZES = """
-SELECT page_size, page_size * (page_count - freelist_count) \
-FROM pragma_page_size, pragma_page_count, pragma_freelist_count
-"""
 log = get_logger(__name__)
 
 
@@ -37,8 +33,10 @@ def convert_layout(connection: sqlite3.Connection, path: Path) -> None:
 
     A failed step is only logged, because either layout works.
     """
-    page_bytes, used_bytes = connection.execute(_SIZES).fetchone()
-    if page_bytes == database.PAGE_BYTES or used_bytes > MAX_BYTES or shutil.disk_usage(path).free < MIN_FREE_BYTES:
+    size = database.sizes(connection)
+    if size.page_bytes == database.PAGE_BYTES:
+        return
+    if size.used_bytes > MAX_BYTES or shutil.disk_usage(path).free < MIN_FREE_BYTES:
         return
     try:
         # The page size is fixed in WAL mode. Leaving that mode fails while there is another connection.

@@ -1,8 +1,8 @@
 """The SQLite implementation of `Store`."""
 
 import asyncio
+import os
 import sqlite3
-from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -13,18 +13,22 @@ from typing import TypeVar
 from windlass.errors import CompactedError, CorruptStoreError, StoreUnavailableError, TooLargeError
 from windlass.logs import get_logger
 from windlass.store.encryption import ENCRYPTED, Cipher, UndecryptableError
+from windlass.store.history import History
 from windlass.store.interface import LARGEST_VALUE_BYTES, Change, Guard, Page, Progress, Stored
-from windlass.store.sequences import changes_after
 from windlass.store.sqlite import database
 from windlass.store.sqlite.committer import Committer
 from windlass.store.sqlite.encryption import cipher_of
-from windlass.store.sqlite.file import check_writable, describe_failure, open_database
+from windlass.store.sqlite.file import check_present, describe_failure, open_database
 from windlass.store.sqlite.file_watch import FileWatch
 from windlass.store.sqlite.group import Compaction, Operation, Probe, RaiseRevision
+from windlass.store.sqlite.reserve import open_for_allocation
+from windlass.store.sqlite.writer import Writer
 
 RECENT_CHANGES = 2_000
+RECENT_BYTES = 8 << 20
 """How many changes stay in memory. A watch that is further behind reads from the file."""
 READ_CHANGES = 1_000
+READ_BYTES = 4 << 20
 POLL_DELAYS_SECONDS = (0.001, 0.002, 0.004, 0.01, 0.02, 0.05)
 """The pauses between polls after a write to the WAL. A commit becomes visible only after its fsync."""
 FALLBACK_POLL_SECONDS = 1.0
@@ -37,13 +41,18 @@ class SqliteStore:
     """A store in one file.
 
     `shared`: other processes commit to the file too. `verify`: check the structure of the whole file when opening it.
-    `convert`: give a file of an earlier release the layout of a new one.
+    `convert`: give a file of an earlier release the layout of a new one. `reserve`: keep space for a full disk, and
+    shrink the file, as the API server does.
     """
 
     max_value_bytes = LARGEST_VALUE_BYTES
 
-    def __init__(self, path: Path, *, shared: bool = False, verify: bool = True, convert: bool = False) -> None:
+    def __init__(
+        self, path: Path, *, shared: bool = False, verify: bool = True, convert: bool = False, reserve: bool = False
+    ) -> None:
         self._path = path
+        self._keeps_reserve = reserve
+        self._descriptor: int | None = None
         self._open = partial(open_database, path, verify=verify, convert=convert)
         self._cipher = Cipher("")
         self._inode = 0
@@ -52,8 +61,7 @@ class SqliteStore:
         self._committer: Committer | None = None
         self._reader: sqlite3.Connection | None = None
         self._pool = ThreadPoolExecutor(1, "sqlite-reader")
-        self._recent: deque[Change] = deque(maxlen=RECENT_CHANGES)
-        self._recent_start = 0
+        self._recent = History(RECENT_CHANGES, RECENT_BYTES)
         self._revision = 0
         self._changed = asyncio.Event()
         self._closed = False
@@ -66,6 +74,13 @@ class SqliteStore:
         """See `Store.known_revision`."""
         return None if self._shared or self._committer is None else self._revision
 
+    @property
+    def shortage(self) -> str:
+        """See `KeepsReserve.shortage`."""
+        if self._committer is None or not self._committer.writer.is_disk_full:
+            return ""
+        return f"the disk of {self._path} is full: the store uses its reserve, and will reject new objects first"
+
     async def start(self) -> None:
         """Open or create the file. Raises StoreUnavailableError."""
         if self._committer is not None:
@@ -73,8 +88,12 @@ class SqliteStore:
         self._reader = await self._in_thread(self._open)
         self._cipher = await self._read(lambda reader: cipher_of(reader, self._path) or Cipher(""))
         self._inode = self._path.stat().st_ino
-        self._revision = self._recent_start = await self._read(database.last_revision)
-        self._committer = Committer(self._path, self._committed, shared=self._shared)
+        self._revision = await self._read(database.last_revision)
+        self._recent.restart(self._revision)
+        if self._keeps_reserve and self._descriptor is None:
+            self._descriptor = open_for_allocation(self._path)
+        writer = Writer(self._path, self._cipher, shared=self._shared, descriptor=self._descriptor)
+        self._committer = Committer(writer, self._committed, maintains=self._keeps_reserve)
         if self._shared:
             self._file_watch = FileWatch(self._path.with_name(f"{self._path.name}-wal"), self._file_written.set)
             self._poller = asyncio.create_task(self._follow_other_writers())
@@ -95,6 +114,9 @@ class SqliteStore:
             reader = self._reader
             self._reader = None
             await self._in_thread(reader.close)
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
         self._pool.shutdown()
 
     async def create(self, key: str, value: bytes, *, guard: Guard | None = None) -> int:
@@ -143,30 +165,33 @@ class SqliteStore:
     async def compact(self, keep: int) -> None:
         """See `Store.compact`."""
         await self._started().commit(Compaction(keep))
-        while len(self._recent) > keep:
-            self._recent_start = self._recent.popleft().revision
+        self._recent.trim(keep)
 
     async def advance(self, revision: int) -> None:
         """See `Store.advance`."""
         await self._started().commit(RaiseRevision(revision))
         if revision > self._revision:
-            self._recent.clear()
-            self._revision = self._recent_start = revision
+            self._recent.restart(revision)
+            self._revision = revision
             self._wake()
 
     async def ping(self) -> None:
-        """See `Store.ping`. After a failed commit it fails until a write succeeds, and for good after corruption."""
+        """See `Store.ping`. After a failed commit it fails until a write succeeds, and for good after corruption.
+
+        A full disk does not fail it while deletions succeed, because clients need a ready server for those.
+        """
         committer = self._started()
-        if isinstance(committer.failure, CorruptStoreError):
-            self._corruption = committer.failure
+        writer = committer.writer
+        if isinstance(writer.failure, CorruptStoreError):
+            self._corruption = writer.failure
         if self._corruption is not None:
             raise CorruptStoreError(str(self._corruption))
-        await self._in_thread(lambda: check_writable(self._path, self._inode))
-        failure = committer.failure
+        await self._in_thread(lambda: check_present(self._path, self._inode))
+        failure = writer.failure
         if failure is not None:
             await committer.commit(Probe())
-            if committer.failure is failure:
-                committer.failure = None
+            if writer.failure is failure:
+                writer.failure = None
         await self._read(database.last_revision)
 
     def _started(self) -> Committer:
@@ -201,19 +226,19 @@ class SqliteStore:
             self._wake()
 
     def _append(self, change: Change) -> None:
-        if len(self._recent) == self._recent.maxlen:
-            self._recent_start = self._recent[0].revision
         self._recent.append(self._decrypted(change))
         self._revision = change.revision
 
     async def _changes_after(self, position: int) -> Sequence[Change]:
-        if position >= self._recent_start:
-            return changes_after(self._recent, position)
-        compacted = await self._read(database.compacted_revision)
+        if position >= self._recent.start:
+            return self._recent.after(position)
+        found, compacted = await self._read_changes(position)
         if position < compacted:
             raise CompactedError(f"revision {position} has been compacted: history begins after revision {compacted}")
-        found = await self._read(lambda reader: database.read_changes(reader, position, READ_CHANGES))
         return [self._decrypted(change) for change in found]
+
+    async def _read_changes(self, since: int) -> tuple[Sequence[Change], int]:
+        return await self._read(lambda reader: database.read_history(reader, since, READ_CHANGES, READ_BYTES))
 
     async def _follow_other_writers(self) -> None:
         """Poll after every write to the WAL by any process, and periodically in case no notification arrives."""
@@ -235,13 +260,17 @@ class SqliteStore:
     async def _poll(self) -> None:
         """Read all changes that other processes have committed."""
         while True:
-            found = await self._read(lambda reader: database.read_changes(reader, self._revision, READ_CHANGES))
+            found, compacted = await self._read_changes(self._revision)
+            if compacted > self._revision:  # they were faster than this process, whose watches must not skip the gap
+                self._recent.restart(compacted)
+                self._revision = compacted
+                self._wake()
             for change in found:
                 if change.revision > self._revision:
                     self._append(change)
             if found:
                 self._wake()
-            if len(found) < READ_CHANGES:
+            if len(found) < READ_CHANGES and sum(len(change.value) for change in found) < READ_BYTES:
                 return
 
     def _wake(self) -> None:

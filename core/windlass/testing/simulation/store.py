@@ -7,7 +7,6 @@ from typing import Any
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError
 from windlass.store.interface import Change, Guard
 from windlass.store.memory import MemoryStore
-from windlass.store.sequences import changes_after
 
 
 class UnreliableStore(MemoryStore):
@@ -36,7 +35,7 @@ class UnreliableStore(MemoryStore):
 
     def changes_since(self, revision: int) -> list[Change]:
         """Return every change above a revision."""
-        return changes_after(self._changes, revision)
+        return self._history.after(revision)
 
     async def _commit_or_fail(self, commit: Coroutine[Any, Any, int]) -> int:
         roll = self._random.random() if self.failure_rate else 1.0

@@ -21,6 +21,7 @@ from windlass.store.encryption import SECRETS, Cipher, UndecryptableError
 from windlass.store.sqlite.database import FORMAT_VERSION
 from windlass.store.sqlite.encryption import KEY_FILE, cipher_of, load_key, mark_encrypted
 from windlass.store.sqlite.file import open_database
+from windlass.store.sqlite.spare_files import SpareFiles
 
 _CONVERT = "UPDATE {} SET value = converted(key, CAST(value AS BLOB)) WHERE key GLOB ?"
 _UNMARK = "DROP TRIGGER IF EXISTS encrypted; DROP TABLE IF EXISTS encryption; PRAGMA user_version = 1"
@@ -51,6 +52,7 @@ def rewrite(database: Path, *, encrypt: bool) -> None:
                 file.execute("PRAGMA journal_mode = WAL")
     except sqlite3.Error as error:
         raise StoreUnavailableError(f"cannot rewrite {database}, which is unchanged: {error}. {_NEEDS}") from error
+    SpareFiles(database).remove()
 
 
 def _convert(copy: sqlite3.Connection, old: Cipher | None, new: Cipher | None) -> None:

@@ -1,32 +1,136 @@
-"""SQLite on a file system that fills up."""
+"""SQLite on a file system that is full to the last block, and whose freed blocks are taken at once."""
 
+import asyncio
+import os
+import sqlite3
 import subprocess
+import threading
+from contextlib import closing, contextmanager, suppress
 
 import pytest
 
 from tests.support.api_server import serving
+from tests.support.waiting import eventually
+from windlass.errors import StoreFullError
+from windlass.store.sqlite import SqliteStore, committer, reserve
 
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
+PODS = "/api/v1/namespaces/default/pods"
+LEASE = "coordination.k8s.io/leases/kube-node-lease/node1"
+pytestmark = pytest.mark.root
 
 
-@pytest.fixture
-def disk(tmp_path):
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m", "tmpfs", tmp_path], check=True)
-    yield tmp_path
-    subprocess.run(["umount", "--lazy", tmp_path], check=True)
+@pytest.fixture(params=["tmpfs", "ext4"])
+def disk(request, tmp_path, monkeypatch):
+    monkeypatch.setattr(committer, "FIRST_MAINTENANCE_SECONDS", 0)
+    path = tmp_path / "disk"
+    path.mkdir()
+    if request.param == "tmpfs":
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", path], check=True)
+    else:
+        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", tmp_path / "image", "64M"], check=True)
+        subprocess.run(["mount", "-o", "loop", tmp_path / "image", path], check=True)
+    yield path
+    subprocess.run(["umount", "--lazy", path], check=True)
 
 
-@pytest.mark.root
-async def test_the_server_is_not_ready_while_the_disk_is_full(disk):
-    async with serving(disk) as server:
-        with pytest.raises(OSError, match="No space left"):
-            (disk / "filler").write_bytes(bytes(32 << 20))
-        assert "[-]store failed: the disk of" in await server.text("/readyz")
-        for number in range(32):  # the write-ahead log may have room for a few
-            body = {"metadata": {"name": f"c{number}"}, "data": {"a": "x" * 1_000_000}}
-            if (response := await server.call("POST", CONFIGMAPS, body)).status != 201:
+@contextmanager
+def flooded(disk):
+    descriptor = os.open(disk / "flood", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+    ended = threading.Event()
+
+    def fill():
+        for size in (1 << 20, 4096):
+            with suppress(OSError):
+                while True:
+                    os.write(descriptor, bytes(size))
+
+    def keep_filling():
+        while not ended.wait(0.002):
+            fill()
+
+    fill()
+    thread = threading.Thread(target=keep_filling)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+        os.close(descriptor)
+        (disk / "flood").unlink()
+
+
+def has_reserve(disk):
+    with closing(sqlite3.connect(disk / "state.db")) as connection, suppress(sqlite3.OperationalError):
+        return connection.execute("SELECT count(*) FROM reserve").fetchone() == (reserve.ROWS,)
+    return False
+
+
+async def create_until_rejected(server):
+    count = 0
+    for size in (300_000, 20_000, 1000):
+        while True:
+            body = {"metadata": {"name": f"c{count}"}, "data": {"a": "x" * size}}
+            response = await server.call("POST", CONFIGMAPS, body)
+            if response.status != 201:
                 break
-        assert response.status == 503
-        (disk / "filler").unlink()
-        assert await server.text("/readyz") == "ok"
-        await server.ok("POST", CONFIGMAPS, body)
+            count += 1
+    return count, response
+
+
+async def test_the_server_accepts_status_and_deletions_on_a_full_disk_and_after_a_restart(disk):
+    pod = {
+        "metadata": {"name": "writer", "finalizers": ["example.com/held"]},
+        "spec": {"nodeName": "node1", "containers": [{"name": "c", "image": "busybox"}]},
+    }
+    async with serving(disk) as server:
+        await server.ok("POST", PODS, pod)
+        await eventually(lambda: has_reserve(disk))
+    with flooded(disk):
+        async with serving(disk) as server:
+            count, rejection = await create_until_rejected(server)
+            assert count > 10
+            assert rejection.status == 503
+            assert b"is full, and the store keeps its last space for deletions and status" in rejection.body
+            assert await server.text("/readyz") == "ok"
+        async with serving(disk) as server:
+            pod = await server.ok("GET", f"{PODS}/writer")
+            pod["status"]["message"] = "x" * 20_000
+            await server.ok("PUT", f"{PODS}/writer/status", pod)
+            pod = await server.ok("DELETE", f"{PODS}/writer?gracePeriodSeconds=0")
+            pod["metadata"]["finalizers"] = []
+            await server.ok("PUT", f"{PODS}/writer", pod)
+            assert (await server.call("GET", f"{PODS}/writer")).status == 404
+            assert "state.db is full: the store uses its reserve" in await server.text("/readyz?verbose")
+
+
+@pytest.mark.parametrize("shared", [False, True])
+async def test_the_reserve_outlasts_any_number_of_writes_and_is_refilled(disk, shared):
+    store = SqliteStore(disk / "state.db", shared=shared, reserve=True)
+    await store.start()
+    large = b'{"data":"%s"}' % (b"x" * (store.max_value_bytes - 100))
+    revision = await store.create("core/configmaps/default/large", large)
+    await eventually(lambda: has_reserve(disk))
+    with flooded(disk):
+        results = await asyncio.gather(
+            *(store.create(f"core/events/default/{number}", bytes(50_000)) for number in range(200)),
+            return_exceptions=True,
+        )
+        assert {type(result) for result in results} == {int, StoreFullError}
+        stored = await store.list("core/events/")
+        assert sorted(item.revision for item in stored.items) == [one for one in results if isinstance(one, int)]
+        renewed = await store.create(LEASE, bytes(4000))
+        for number in range(400):  # more than the WAL holds
+            renewed = await store.update(LEASE, b"%20000d" % number, revision=renewed)
+        marked = b'{"metadata":{"deletionTimestamp":"2027-01-01T00:00:00Z"},' + large[1:]
+        revision = await store.update("core/configmaps/default/large", marked, revision=revision)
+        await store.delete("core/configmaps/default/large", revision=revision)
+        await store.ping()
+    await store.create("core/configmaps/default/large", large)
+    await store.create("core/configmaps/default/another", large)
+    assert has_reserve(disk)
+    assert not store.shortage
+    await store.close()
+    with closing(sqlite3.connect(disk / "state.db")) as connection:
+        assert connection.execute("PRAGMA integrity_check").fetchone() == ("ok",)

@@ -44,7 +44,7 @@ def test_a_key_created_updated_deleted_and_created_again(connection):
         Change(PUT, "a", b"4", 4, 4),
     ]
     assert stored(connection) == [("a", b"4", 4, 4)]
-    assert database.read_changes(connection, 0, 100) == outcomes
+    assert database.read_history(connection, 0, 100, 1 << 30)[0] == outcomes
 
 
 def test_a_deletion_carries_the_value_of_an_earlier_transaction(connection):
@@ -82,7 +82,7 @@ def test_a_guard_sees_what_the_group_has_already_written(connection):
 def test_groups_of_any_size_are_written_whole_and_in_order(connection, size):
     outcomes = run(connection, *(Operation(f"key-{number:04}", str(number).encode()) for number in range(size)))
     assert [outcome.revision for outcome in outcomes] == list(range(1, size + 1))
-    assert database.read_changes(connection, 0, size + 1) == outcomes
+    assert database.read_history(connection, 0, size + 1, 1 << 30)[0] == outcomes
     assert [item[0] for item in stored(connection)] == [f"key-{number:04}" for number in range(size)]
     deleted = run(connection, *(Operation(change.key, None, change.revision) for change in outcomes))
     assert [change.value for change in deleted] == [change.value for change in outcomes]
@@ -92,7 +92,7 @@ def test_groups_of_any_size_are_written_whole_and_in_order(connection, size):
 def test_revisions_continue_after_a_full_compaction(connection):
     run(connection, Operation("a", b"1"), Operation("b", b"2"))
     assert run(connection, Compaction(0)) == [None]
-    assert database.read_changes(connection, 0, 10) == []
+    assert database.read_history(connection, 0, 10, 1 << 30)[0] == []
     assert database.compacted_revision(connection) == 2
     assert run(connection, Operation("c", b"3"))[0].revision == 3
 
@@ -123,12 +123,12 @@ def test_a_late_page_costs_no_more_than_an_early_one(connection):
 def test_compaction_keeps_the_newest_changes(connection):
     changes = run(connection, Operation("a", b"1"), Operation("b", b"2"), Operation("c", b"3"))
     run(connection, Compaction(2))
-    assert database.read_changes(connection, 0, 10) == changes[1:]
+    assert database.read_history(connection, 0, 10, 1 << 30)[0] == changes[1:]
     assert database.compacted_revision(connection) == 1
 
 
 def test_advancing_drops_the_history(connection):
     run(connection, Operation("a", b"1"))
     run(connection, RaiseRevision(10))
-    assert database.read_changes(connection, 0, 10) == []
+    assert database.read_history(connection, 0, 10, 1 << 30)[0] == []
     assert run(connection, Operation("b", b"2"))[0].revision == 11

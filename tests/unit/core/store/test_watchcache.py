@@ -186,12 +186,12 @@ async def test_lost_history_means_a_new_listing(fixture):
     await fixture.put("before")
     await fixture.seen()
     watch = fixture.pods.watch(fixture.cache.revision)
-    fixture.store._compacted = 10**9
+    fixture.store._history.start = 10**9
     fixture.store._wake()
     async with asyncio.timeout(60):
         with pytest.raises(CompactedError):
             await watch.next_batch()
-        fixture.store._compacted = 0
+        fixture.store._history.start = 0
         await fixture.put("after")
         await fixture.cache.wait_synced()
         await fixture.seen()

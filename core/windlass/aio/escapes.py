@@ -96,8 +96,11 @@ async def in_own_task(work: Callable[[], Awaitable[T]], *, grace_seconds: float 
         task.add_done_callback(_forget)
         await _wait_for_cleanup(task, grace_seconds)
         raise
-    with contained():
-        return task.result()
+    try:
+        with contained():
+            return task.result()
+    finally:
+        del task  # see `windlass.aio.tasks`
 
 
 async def _wait_for_cleanup(task: "asyncio.Task[Any]", seconds: float | None) -> None:
@@ -116,3 +119,15 @@ def _forget(task: "asyncio.Task[Any]") -> None:
     _stopping.discard(task)
     if not task.cancelled() and task.exception():
         task.get_loop().call_exception_handler({"message": "cleanup failed", "exception": task.exception()})
+
+
+def drop_tracebacks(error: BaseException) -> None:
+    """Free the frames of an error that has been handled, and those of its causes, even if they refer to the error."""
+    pending: list[BaseException | None] = [error]
+    while pending:
+        current = pending.pop()
+        if current is not None and current.__traceback__ is not None:
+            current.__traceback__ = None
+            pending += (current.__cause__, current.__context__)
+            if isinstance(current, BaseExceptionGroup):
+                pending += current.exceptions

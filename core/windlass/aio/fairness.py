@@ -10,7 +10,7 @@ import os
 import sys
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
@@ -115,7 +115,10 @@ async def offload(function: Callable[[*Args], T], *args: *Args, when: bool = Tru
         call = loop.run_in_executor(_pool(os.getpid(), CURRENT_PART.get()), work)
         _calls.add(call)
         call.add_done_callback(_calls.discard)
-        return await call
+        try:
+            return await call
+        finally:
+            del call  # it has the error, whose traceback has this frame: a cycle that would keep the arguments
 
 
 async def wait_for_offloaded() -> bool:
@@ -173,22 +176,22 @@ def on_loop(function: Callable[[*Args], T], *args: *Args) -> T:
         finally:
             _state.allowance = allowance
     result: Future[T] = Future()
-
-    def call() -> None:
-        try:
-            result.set_result(function(*args))
-        except Exception as error:  # noqa: BLE001 - raised in the caller's thread
-            result.set_exception(error)
-
-    loop.call_soon_threadsafe(call)
-    while True:
-        try:
-            result.exception(timeout=1)
-        except TimeoutError:
+    loop.call_soon_threadsafe(_call_for, result, function, *args)
+    try:
+        while not wait([result], timeout=1).done:
             if not loop.is_running():  # otherwise this thread would keep the process from exiting
-                raise RuntimeError("the event loop has stopped") from None
-        else:
-            return result.result()
+                raise RuntimeError("the event loop has stopped")
+        return result.result()
+    finally:
+        del result  # as in `offload`
+
+
+def _call_for(result: Future[T], function: Callable[[*Args], T], *args: *Args) -> None:
+    try:
+        result.set_result(function(*args))
+    except Exception as error:  # noqa: BLE001 - raised in the caller's thread
+        result.set_exception(error)
+        del result  # as in `offload`
 
 
 @cache

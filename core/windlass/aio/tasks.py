@@ -1,4 +1,8 @@
-"""Run, interrupt and shield coroutines without leaving a task behind."""
+"""Run, interrupt and shield coroutines without leaving a task behind.
+
+A function that raises a task's error first deletes its variables for the task. Otherwise the error, its traceback, the
+frame and the task form a reference cycle, which keeps the variables of every frame in the traceback.
+"""
 
 import asyncio
 import signal
@@ -33,9 +37,13 @@ async def first(*work: Awaitable[Any]) -> set[int]:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-    for task in done:
-        task.result()
-    return {index for index, task in enumerate(tasks) if task in done}
+    try:
+        for task in done:
+            task.result()
+        return {index for index, task in enumerate(tasks) if task in done}
+    finally:
+        del work, tasks, task
+        done.clear()
 
 
 def stop_signal() -> asyncio.Event:
@@ -61,7 +69,10 @@ async def every(*coroutines: Coroutine[Any, Any, Any]) -> None:
         return
     for result in await asyncio.gather(*coroutines, return_exceptions=True):
         if isinstance(result, BaseException):
-            raise result
+            try:
+                raise result
+            finally:
+                del result
 
 
 async def shielded(work: Coroutine[Any, Any, T]) -> T:
@@ -75,6 +86,8 @@ async def shielded(work: Coroutine[Any, Any, T]) -> T:
         if not task.cancelled():
             task.exception()  # mark it as retrieved: the caller sees the cancellation instead
         raise
+    finally:
+        del task
 
 
 class Interrupt:

@@ -16,9 +16,12 @@ JUMP_SECONDS = 30.0
 async def within(clock: Clock, seconds: float, work: Awaitable[T]) -> T:
     """Return the result of the work, or cancel it after `seconds` and raise TimeoutError. Its own errors propagate."""
     task = asyncio.ensure_future(work)
-    if 0 not in await first(task, clock.sleep(max(seconds, 0.0))):
-        raise TimeoutError(f"timed out after {seconds:g} s")
-    return task.result()
+    try:
+        if 0 not in await first(task, clock.sleep(max(seconds, 0.0))):
+            raise TimeoutError(f"timed out after {seconds:g} s")
+        return task.result()
+    finally:
+        del task, work  # see `windlass.aio.tasks`
 
 
 async def wait_event(event: asyncio.Event, clock: Clock, seconds: float | None) -> None:

@@ -158,7 +158,10 @@ class Call:
             return
         replacement = self.raised(error)
         if not isinstance(error, self._errors.unchanged):
-            raise replacement from error
+            try:
+                raise replacement from error
+            finally:
+                del replacement  # its traceback has this frame
 
     def raised(self, error: BaseException) -> Exception:
         """Record an exception of the plugin, and return the one to raise instead."""

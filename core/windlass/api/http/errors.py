@@ -6,6 +6,7 @@ import falcon
 import falcon.asgi
 import orjson
 
+from windlass.aio.escapes import drop_tracebacks
 from windlass.aio.fairness import offload
 from windlass.api.http.paths import PAGE_NOT_FOUND
 from windlass.api.http.request import ApiRequest
@@ -68,6 +69,7 @@ async def handle_error(req: ApiRequest, resp: falcon.asgi.Response, error: Excep
         resp.retry_after = failure.details.retry_after_seconds
     if failure.code == 401:
         resp.set_header("www-authenticate", "Bearer")
+    drop_tracebacks(error)  # the frames have the request's body, and any plugin may have made a cycle of them
 
 
 def _from_falcon(req: ApiRequest, error: falcon.HTTPError) -> ApiError:

@@ -8,6 +8,7 @@ from functools import partial
 
 import orjson
 
+from windlass.aio.escapes import drop_tracebacks
 from windlass.aio.fairness import offload
 from windlass.apimachinery.apply.batches import (
     BEING_DELETED,
@@ -127,6 +128,7 @@ class Batch:
             except TimeoutError:
                 result.error = RequestTimeoutError("the request ran out of time; this object may have been written")
             except ApiError as error:
+                drop_tracebacks(error)  # they have this frame, and so every manifest of the request
                 result.error = error
             self._results.append(result)
         return self._results

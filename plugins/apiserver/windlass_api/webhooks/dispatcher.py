@@ -1,6 +1,5 @@
 """Select the webhooks for a write, call them in order, and apply their responses."""
 
-import asyncio
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any
@@ -8,6 +7,7 @@ from typing import Any
 import orjson
 
 from windlass.admission.chain import SecondPass
+from windlass.aio import every
 from windlass.aio.fairness import is_large, offload, offload_if_costly
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.status import from_status
@@ -77,10 +77,7 @@ class ValidatingWebhooks:
         matching = [(webhook, await _shown_to(webhook, request)) for webhook in _matching_webhooks(VALIDATING, request)]
         calls = [_call(webhook, shown) for webhook, shown in matching if shown is not None]
         if calls:
-            outcomes = await asyncio.gather(*calls, return_exceptions=True)
-            for outcome in outcomes:
-                if isinstance(outcome, BaseException):
-                    raise outcome
+            await every(*calls)
 
 
 async def _shown_to(webhook: Part, request: AdmissionRequest) -> AdmissionRequest | None:

@@ -232,7 +232,7 @@ def _bind(node: Node, parts: list[Run]) -> Run:
         try:
             inner[name] = value(variables)
         except EvaluationError as error:
-            inner[name] = error  # it counts only if the body reads the variable
+            inner[name] = error.with_traceback(None)  # it counts only if the body reads the variable
         return body(inner)
 
     return bind
@@ -242,7 +242,9 @@ def _bound_value(name: str) -> Run:
     def read(variables: Scope) -> Any:
         value = variables[name]
         if type(value) is EvaluationError:
-            raise value
+            raise EvaluationError(
+                *value.args
+            )  # the original would get a traceback that refers to the scope, which is a cycle
         return value
 
     return read

@@ -132,9 +132,12 @@ def _quantifier(loop: Loop, body: Run, *, decisive: bool) -> Run:
                     return decisive
             except EvaluationError as error:
                 variables[BUDGET].spend(_STEPS_PER_ERROR)
-                first_error = first_error or error
+                first_error = first_error or error.with_traceback(None)
         if first_error is not None:
-            raise first_error
+            try:
+                raise first_error
+            finally:
+                del first_error  # its traceback has this frame
         return not decisive
 
     return predicate

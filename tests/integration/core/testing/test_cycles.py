@@ -1,7 +1,7 @@
 """What a cluster does all day leaves no reference cycle.
 
-Daemons seldom run a full collection (see `windlass.gc_tuning`), so a cycle that outlives the young generations can keep
-its memory for hours. The API server, the manager and the agent run in this process.
+Daemons seldom run a full collection (see `windlass.gc_tuning`), so a cycle that outlives the young generations keeps
+its memory until the process has grown. The API server, the manager and the agent run in this process.
 """
 
 import asyncio
@@ -72,6 +72,18 @@ def failed_requests(cluster):
     assert status_of(cluster, "GET", f"{CONFIG_MAPS}/missing") == 404
     assert status_of(cluster, "POST", CONFIG_MAPS, {"metadata": {"name": "kube-root-ca.crt"}}) == 409
     assert status_of(cluster, "POST", CONFIG_MAPS, {"metadata": {"name": "no name"}}) == 422
+
+
+def large_failed_requests(cluster):
+    """They are decoded, merged and validated in threads."""
+    data = {f"key{number}": "a" for number in range(1500)}
+    body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "large"}, "data": data}
+    other = {**body, "data": dict.fromkeys(data, "b")}
+    apply = "application/apply-patch+yaml"
+    assert status_of(cluster, "PATCH", f"{CONFIG_MAPS}/large?fieldManager=a", body, apply) in (200, 201)
+    assert status_of(cluster, "PATCH", f"{CONFIG_MAPS}/large?fieldManager=b", other, apply) == 409
+    assert status_of(cluster, "POST", CONFIG_MAPS, {**body, "metadata": {"name": "no name"}}) == 422
+    assert status_of(cluster, "POST", "/apis/windlass.dev/v1/manifests", {**body, "immutable": 3}) == 400
 
 
 def dropped_watch(cluster):
@@ -150,6 +162,7 @@ def garbage_of(action, cluster):
     [
         requests,
         failed_requests,
+        large_failed_requests,
         dropped_watch,
         dropped_log,
         pytest.param(websocket_exec, marks=pytest.mark.kubectl),

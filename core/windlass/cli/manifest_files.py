@@ -3,24 +3,37 @@
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from windlass.config.text import read_start
 from windlass.errors import BadRequestError, ConfigError
 
 if TYPE_CHECKING:
     from windlass.apimachinery.parsing.manifests import Manifest
 
 SUFFIXES = (".yaml", ".yml", ".json")
+MAX_FILE_BYTES = 9 * 2**20
+"""For all files of a command together. It is the limit of a request to the manifests endpoint."""
+HEAD_BYTES = 64 * 1024
 MAX_PARSED_VALUES = 2_000_000
 MAX_PARSED_BYTES = 64 * 2**20
 NO_FORMAT = (
     "if this is not a manifest, the plugin for its format is not loaded; see `windlass plugins list`\n"
     "a Compose file needs the plugin windlass-compose, which comes with the full Windlass"
 )
+
+
+class FilesTooLargeError(ConfigError):
+    """The files of a command exceed `MAX_FILE_BYTES`. `name` is the file with which they do."""
+
+    def __init__(self, name: str) -> None:
+        limit = f"{MAX_FILE_BYTES >> 20} MiB"
+        super().__init__(f"{name}: the input is larger than {limit}, the limit for all files of a command; split it")
 
 
 class Kustomization(str):
@@ -67,8 +80,15 @@ def read_files(paths: Sequence[str], *, recursive: bool = False) -> dict[str, by
         if not found:
             hint = "" if recursive else "; -R reads subdirectories"
             raise ConfigError(f"{path}: the directory contains no .yaml, .yml or .json files{hint}")
-        files |= found
+        add_files(files, found)
     return files
+
+
+def add_files(files: dict[str, bytes], more: Mapping[str, bytes]) -> None:
+    """Add the files of another path. Raises FilesTooLargeError."""
+    files |= more
+    if sum(map(len, files.values())) > MAX_FILE_BYTES:
+        raise FilesTooLargeError(next(reversed(files)))
 
 
 def read_path(path: str, *, recursive: bool) -> dict[str, bytes]:
@@ -76,14 +96,37 @@ def read_path(path: str, *, recursive: bool) -> dict[str, bytes]:
     if isinstance(path, Kustomization):
         from windlass.cli.kubectl.kustomize import build  # noqa: PLC0415 - only -k needs it
 
-        return {"<kustomize>": build(path)}
+        return {"<kustomize>": _within_limit("<kustomize>", build(path, MAX_FILE_BYTES + 1), MAX_FILE_BYTES)}
     if path == "-":
-        return {"<stdin>": sys.stdin.buffer.read()}
+        return {"<stdin>": _within_limit("<stdin>", sys.stdin.buffer.read(MAX_FILE_BYTES + 1), MAX_FILE_BYTES)}
     if path.startswith(("http://", "https://")):
         raise ConfigError(f"{path}: URLs are not fetched; download the file, or pipe it to `-f -`")
+    files = {}
+    free_bytes = MAX_FILE_BYTES
+    with _naming_errors(path):
+        for file in _manifests_in(Path(path), recursive=recursive) if Path(path).is_dir() else [Path(path)]:
+            content = _within_limit(str(file), read_start(file, free_bytes + 1), free_bytes)
+            files[str(file)] = content
+            free_bytes -= len(content)
+    return files
+
+
+def read_heads(directory: str, *, recursive: bool) -> dict[str, bytes]:
+    """Return the start of each file that `read_path` would read, to recognize its format. Raises ConfigError."""
+    with _naming_errors(directory):
+        return {str(file): read_start(file, HEAD_BYTES) for file in _manifests_in(Path(directory), recursive=recursive)}
+
+
+def _within_limit(name: str, content: bytes, max_bytes: int) -> bytes:
+    if len(content) > max_bytes:
+        raise FilesTooLargeError(name)
+    return content
+
+
+@contextmanager
+def _naming_errors(path: str) -> Iterator[None]:
     try:
-        found = _manifests_in(Path(path), recursive=recursive) if Path(path).is_dir() else [Path(path)]
-        return {str(file): file.read_bytes() for file in found}
+        yield
     except OSError as error:
         raise ConfigError(f"{os.fsdecode(error.filename or path)}: {error.strerror}") from error
 

@@ -15,7 +15,15 @@ import click
 
 from windlass.cli.connection import Connection
 from windlass.cli.local.recall import recall_plugins
-from windlass.cli.manifest_files import Kustomization, read_files, read_path, subdirectories
+from windlass.cli.manifest_files import (
+    FilesTooLargeError,
+    Kustomization,
+    add_files,
+    read_files,
+    read_heads,
+    read_path,
+    subdirectories,
+)
 from windlass.cli.options import plugins_dir_option
 from windlass.cli.plugin_commands import has_third_parties
 from windlass.cli.terminal import report
@@ -150,7 +158,8 @@ def _convert(
         if isinstance(path, Kustomization):
             return read_files(paths), Conversion(())
         is_directory = path != "-" and os.path.isdir(path)  # noqa: PTH112 - Path.is_dir raises if a parent is unreadable
-        files |= _read_directory(path, formats, recursive=recursive) if is_directory else read_files([path])
+        found = _read_directory(path, formats, recursive=recursive) if is_directory else read_files([path])
+        add_files(files, found)
     name = None if _are_manifests(files) and not request.options else formats().choose(files, request.options)
     if name is None:
         return files, Conversion(())
@@ -230,7 +239,12 @@ def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: boo
     Others, such as `package.json`, are not input.
     """
     directory = Path(path)
-    listed = read_path(path, recursive=recursive)
+    is_complete = True
+    try:
+        listed = read_path(path, recursive=recursive)
+    except FilesTooLargeError:  # the large file may be data beside a Compose file
+        listed = read_heads(path, recursive=recursive)
+        is_complete = False
     manifests = [name for name, content in listed.items() if is_manifest(content)]
     if manifests and (_are_manifests(listed) or not formats().claims(listed)):
         # The built-in formats' files are YAML, so only a third party's can have been overlooked.
@@ -238,7 +252,7 @@ def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: boo
             if has_third_parties(_plugins_config().directories):
                 for skipped in _format_files(directory, formats(), recursive=recursive):
                     _warn(f"{skipped} is skipped; submit it with a separate command")
-        return listed
+        return listed if is_complete else read_files([path], recursive=recursive)
     if chosen := _chosen_files(directory, formats()):
         report(f"using {', '.join(chosen)}", err=True)
         for skipped in manifests:
@@ -248,7 +262,7 @@ def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: boo
     claimed = chain(*formats().claims(listed).values(), _format_files(directory, formats(), recursive=recursive))
     if first := next(claimed, None):
         raise ConfigError(f"{first} is not a manifest; submit it separately, with `-f {first}`")
-    return listed or read_files([path], recursive=recursive)
+    return listed if listed and is_complete else read_files([path], recursive=recursive)
 
 
 def _chosen_files(directory: Path, formats: Formats) -> list[str]:

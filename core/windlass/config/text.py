@@ -11,6 +11,7 @@ from pathlib import Path
 
 from windlass.errors import ConfigError, WindlassError
 
+MAX_BYTES = 16 << 20
 # UTF-32 comes first: its little-endian mark starts with UTF-16's.
 _MARKS = (
     (codecs.BOM_UTF32_LE, "utf-32-le"),
@@ -52,10 +53,19 @@ def decode_text(data: bytes) -> str:
     return text
 
 
+def read_start(path: Path, max_bytes: int) -> bytes:
+    """Return at most so many bytes of a file, which may be a pipe or a device without an end. Raises OSError."""
+    with path.open("rb") as file:
+        return file.read(max_bytes)
+
+
 def read_text(path: Path, description: str) -> str:
     """Read and decode a file. Raises ConfigError, whose message starts with `description` and the path."""
     try:
-        return decode_text(path.read_bytes())
+        content = read_start(path, MAX_BYTES + 1)
+        if len(content) > MAX_BYTES:
+            raise ConfigError(f"{description} {path}: the file is larger than {MAX_BYTES >> 20} MiB")
+        return decode_text(content)
     except OSError as error:
         raise ConfigError(f"{description} {path}: {error.strerror}") from error
     except EncodingError as error:

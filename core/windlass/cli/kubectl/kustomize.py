@@ -2,6 +2,8 @@
 
 import shutil
 import subprocess
+import tempfile
+from typing import IO
 
 from windlass.cli.terminal import report
 from windlass.errors import ConfigError
@@ -11,8 +13,19 @@ TIMEOUT_SECONDS = 600
 """A kustomization can download its bases."""
 
 
-def build(directory: str) -> bytes:
-    """Return the manifests that Kustomize generates. Raises ConfigError."""
+def build(directory: str, max_bytes: int) -> bytes:
+    """Return at most so many bytes of the manifests that Kustomize generates. Raises ConfigError."""
+    with tempfile.TemporaryFile() as output:
+        name = _run(directory, output)
+        output.seek(0)
+        manifests = output.read(max_bytes)
+    if not manifests.strip():
+        raise ConfigError(f"{directory}: `{name}` generated no objects")
+    return manifests
+
+
+def _run(directory: str, output: IO[bytes]) -> str:
+    """Write the manifests to `output`, and return the command's name."""
     command = next((command for command in PROGRAMS if shutil.which(command[0])), None)
     if command is None:
         raise ConfigError("-k needs kustomize or kubectl on the PATH; see https://kubernetes.io/docs/tasks/tools/")
@@ -21,7 +34,8 @@ def build(directory: str) -> bytes:
         done = subprocess.run(  # noqa: S603 - no shell, and `--` ends the options
             [*command, "--", directory],
             stdin=subprocess.DEVNULL,
-            capture_output=True,
+            stdout=output,
+            stderr=subprocess.PIPE,
             check=False,
             timeout=TIMEOUT_SECONDS,
         )
@@ -34,6 +48,4 @@ def build(directory: str) -> bytes:
         raise ConfigError(f"{directory}: `{name}` failed: {messages}")
     if messages:
         report(messages, err=True)
-    if not done.stdout.strip():
-        raise ConfigError(f"{directory}: `{name}` generated no objects")
-    return done.stdout
+    return name

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Obj, WindlassError
+from windlass.config.text import read_start
 
 MAX_BYTES = 2**20
 """What a Secret or a ConfigMap can hold."""
@@ -20,8 +21,7 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 def read_limited(path: str) -> bytes:
     """Return the content of a file or a pipe. Raises WindlassError."""
     try:
-        with Path(path).open("rb") as file:
-            content = file.read(MAX_BYTES + 1)
+        content = read_start(Path(path), MAX_BYTES + 1)
     except OSError as error:
         raise WindlassError(f"{path}: {error.strerror}") from error
     if len(content) > MAX_BYTES:

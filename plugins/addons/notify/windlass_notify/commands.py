@@ -17,6 +17,7 @@ from windlass.commands import align_rows, echo_styled, is_interactive, plugin_op
 from windlass_notify.messages import count_of
 from windlass_notify.names import PLUGIN, SECRET_NAMESPACE, TARGETS, namespaces_of, secret_name
 
+MAX_INPUT_LENGTH = 64 * 1024
 POLL_SECONDS = 0.2
 TEST_SECONDS = 75.0
 """The manager may first have to wait for an attempt that hangs."""
@@ -96,7 +97,9 @@ def _checked(url: str | None, *, heartbeat: bool) -> str:
     from windlass_notify.services import load  # noqa: PLC0415 - Apprise is slow to import
 
     if url in (None, "-"):
-        url = prompt_secret("URL") if is_interactive() else sys.stdin.read()
+        url = prompt_secret("URL") if is_interactive() else sys.stdin.read(MAX_INPUT_LENGTH + 1)
+    if len(str(url)) > MAX_INPUT_LENGTH:
+        raise WindlassError(f"the URL is longer than {MAX_INPUT_LENGTH} characters")
     url = str(url).strip()
     if not heartbeat:
         load(url)

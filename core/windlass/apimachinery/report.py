@@ -3,9 +3,11 @@
 from typing import Any
 
 from windlass.apimachinery.field_errors import TYPE_INVALID
-from windlass.errors import FieldError
+from windlass.errors import FieldError, TooLargeError
 
 MAX_FINDINGS = 100
+MAX_DEFAULT_BYTES = 1536 * 1024
+"""The most that defaults may add to an object, as JSON. No store accepts a larger object."""
 
 Node = tuple[Any, Any] | None
 """A path in the object: (parent's path, step). A step is a field name, a list index, or `(key,)` in a free map."""
@@ -33,16 +35,27 @@ class Report:
 
     `trusted` is a part of the input that comes from the store. An `often_equal` field with that value is only copied.
     `is_partial` marks an applied configuration, for which a schema's hooks do not run.
+    `free_default_bytes` is what defaults may still add.
     """
 
-    __slots__ = ("errors", "is_partial", "root", "trusted", "unknown")
+    __slots__ = ("errors", "free_default_bytes", "is_partial", "root", "trusted", "unknown")
 
     def __init__(self, root: str) -> None:
         self.root = root
         self.trusted: Any = None
         self.is_partial = False
+        self.free_default_bytes: float = MAX_DEFAULT_BYTES
         self.errors: list[FieldError] = []
         self.unknown: list[str] = []
+
+    def count_default(self, size: int) -> None:
+        """Count a default before it is copied. Raises 413: a list of empty items multiplies its size."""
+        self.free_default_bytes -= size
+        if self.free_default_bytes < 0:
+            raise TooLargeError(
+                f"{self.root or 'the object'} is too large: the defaults of its schema add more than "
+                f"{MAX_DEFAULT_BYTES} bytes; use fewer list items or smaller defaults"
+            )
 
     def add_unknown(self, node: Node) -> None:
         """Record a field that no schema declares."""

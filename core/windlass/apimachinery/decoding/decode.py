@@ -10,6 +10,7 @@ type of its value, in the notation of `gotypes.py`. The type is '' in the kinds 
 """
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -44,6 +45,8 @@ __all__ = ["TYPE_INVALID", "Decoded", "decode", "decode_as_sent", "decode_field"
 
 KNOWN_SCHEMAS = 8192
 """How many compiled schemas are cached. Only custom resources whose definitions keep changing reach the limit."""
+LONG_LIST = 32
+"""The defaults of more items than this are counted, which is done for so many items at a time."""
 ObjectDecoder = Callable[[Any, Report, Node], Any]
 
 
@@ -197,6 +200,8 @@ def _list_decoder(field: ListOf, item_type: str) -> Decoder:
         if maximum is not None and len(value) > maximum:
             report.add(field_errors.too_many(path_of((node, step)), len(value), maximum))
         here = (node, step)
+        if plain is None and len(value) > LONG_LIST:
+            return _decode_long_list(decode_item, value, report, here)
         decoded = []
         for index, item in enumerate(value):
             if type(item) is not plain:
@@ -207,6 +212,22 @@ def _list_decoder(field: ListOf, item_type: str) -> Decoder:
         return decoded
 
     return decode_list
+
+
+def _decode_long_list(decode_item: Decoder, items: list[Any], report: Report, here: Node) -> list[Any]:
+    """Decode items, and raise 413 as soon as they have grown too much. An empty container gets 100 bytes."""
+    decoded = []
+    for start in range(0, len(items), LONG_LIST):
+        free_before = report.free_default_bytes
+        sent = items[start : start + LONG_LIST]
+        results = (decode_item(item, report, here, index) for index, item in enumerate(sent, start))
+        kept = [result for result in results if result is not DROP]
+        decoded += kept
+        with suppress(orjson.JSONEncodeError):  # a later step reports it
+            growth = len(orjson.dumps(kept)) - len(orjson.dumps(sent))
+            report.free_default_bytes = free_before  # `growth` includes what the items' own lists have counted
+            report.count_default(max(growth, 0))
+    return decoded
 
 
 def _map_decoder(field: MapOf, value_type: str) -> Decoder:

@@ -5,6 +5,8 @@ A null in a field that is not nullable is dropped and then defaulted. Defaults a
 present.
 """
 
+import json
+import math
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -46,7 +48,10 @@ METADATA_FIELDS = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Structure:
-    """A compiled schema node. The values in `defaults` have their own defaults filled in."""
+    """A compiled schema node. The values in `defaults` have their own defaults filled in.
+
+    `default_bytes` has what each of them adds to an object. `own_default_bytes` is the size of the node's `default`.
+    """
 
     schema: Schema
     properties: Mapping[str, "Structure"]
@@ -56,6 +61,8 @@ class Structure:
     keeps_unknown: bool
     nullable: bool
     embedded: bool
+    default_bytes: Mapping[str, int]
+    own_default_bytes: int
 
 
 def schema_at(schema: Schema, path: str) -> Schema | None:
@@ -72,28 +79,46 @@ def schema_at(schema: Schema, path: str) -> Schema | None:
     return schema
 
 
-def compile_structure(schema: Schema, *, defaults: bool = True) -> Structure:
-    """Compile a schema that is known to be structural. Without `defaults`, the result only prunes."""
-    below = partial(compile_structure, defaults=defaults)
+def compile_structure(schema: Schema, *, defaults: bool = True, report: Report | None = None) -> Structure:
+    """Compile a schema that is known to be structural. Without `defaults`, the result only prunes.
+
+    With a `report`, raises 413 if defaults within defaults expand too much. A stored schema has no such limit.
+    """
+    report = report or unlimited_report()
+    below = partial(compile_structure, defaults=defaults, report=report)
     additional = schema.get("additionalProperties")
     items = schema.get("items")
     properties = {name: below(part) for name, part in (schema.get("properties") or {}).items()}
     if isinstance(additional, bool):
         additional = {KEEPS_UNKNOWN: True}
+    filled = {
+        name: fit(part, part.schema["default"], report, None)
+        for name, part in properties.items()
+        if defaults and part.schema.get("default") is not None
+    }
     return Structure(
         schema,
         properties,
         None if additional is None else below(additional),
         below(items) if items else None,
-        tuple(
-            (name, fit(part, part.schema["default"], Report(""), None))
-            for name, part in properties.items()
-            if defaults and part.schema.get("default") is not None
-        ),
+        tuple(filled.items()),
         keeps_unknown=bool(schema.get(KEEPS_UNKNOWN)),
         nullable=bool(schema.get("nullable")),
         embedded=bool(schema.get(EMBEDDED)),
+        default_bytes={name: len(name) + len(b'"":') + _size_of(value) for name, value in filled.items()},
+        own_default_bytes=_size_of(schema["default"]) if "default" in schema else 0,
     )
+
+
+def unlimited_report() -> Report:
+    """Return a report for the defaults of a stored schema, which an earlier release may have accepted."""
+    report = Report("")
+    report.free_default_bytes = math.inf
+    return report
+
+
+def _size_of(value: Any) -> int:
+    return len(json.dumps(value, ensure_ascii=False, separators=(",", ":")))
 
 
 def fit(structure: Structure, value: Any, report: Report, place: Node) -> Any:
@@ -104,13 +129,18 @@ def fit(structure: Structure, value: Any, report: Report, place: Node) -> Any:
         items = structure.items
         if items is None:
             return deep_copy_json(value)
-        return [fit(items, _or_default(items, item), report, (place, index)) for index, item in enumerate(value)]
+        return [
+            fit(items, _or_default(items, item, report), report, (place, index)) for index, item in enumerate(value)
+        ]
     return value
 
 
-def _or_default(structure: Structure, value: Any) -> Any:
+def _or_default(structure: Structure, value: Any, report: Report) -> Any:
     """Replace a null list item by its schema's default, unless it is nullable."""
-    return structure.schema.get("default") if value is None and not structure.nullable else value
+    if value is not None or structure.nullable:
+        return value
+    report.count_default(structure.own_default_bytes)
+    return structure.schema.get("default")
 
 
 def _fit_metadata(structure: Structure | None, value: Any, report: Report, place: Node) -> Any:
@@ -120,6 +150,8 @@ def _fit_metadata(structure: Structure | None, value: Any, report: Report, place
     for key in value.keys() - METADATA_FIELDS:
         report.add_unknown((place, key))
     defaults = dict(structure.defaults if structure else ())
+    if structure is not None:
+        report.count_default(sum(size for key, size in structure.default_bytes.items() if key not in value))
     kept: Any = deep_copy_json(defaults | {key: item for key, item in value.items() if key in METADATA_FIELDS})
     return kept
 
@@ -138,8 +170,10 @@ def _fit_object(structure: Structure, value: Mapping[str, Any], report: Report, 
         elif item is not None or part.nullable:
             result[key] = fit(part, item, report, (place, key))
         elif part is structure.additional and part.schema.get("default") is not None:
+            report.count_default(part.own_default_bytes)
             result[key] = fit(part, part.schema["default"], report, (place, key))
     for key, default in structure.defaults:
         if key not in result:
+            report.count_default(structure.default_bytes[key])
             result[key] = deep_copy_json(default)
     return result

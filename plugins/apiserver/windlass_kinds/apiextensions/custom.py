@@ -22,6 +22,7 @@ from windlass.apimachinery.structural.structure import (
     Structure,
     compile_structure,
     fit,
+    unlimited_report,
 )
 from windlass.apimachinery.table import since
 from windlass.apimachinery.types import Obj
@@ -299,7 +300,7 @@ def _scale_errors(scale: ScalePaths, obj: Obj, old: Obj) -> Iterator[FieldError]
 
 
 def _default_of(schema: Schema) -> Any:
-    return fit(compile_structure(schema), schema["default"], Report(""), None) if "default" in schema else None
+    return fit(compile_structure(schema), schema["default"], unlimited_report(), None) if "default" in schema else None
 
 
 def _blocks(found: list[FieldError]) -> bool:

@@ -15,7 +15,7 @@ from windlass.apimachinery.decoding.decode import Decoded, decode_as_sent, struc
 from windlass.apimachinery.decoding.nulls import null_fields, with_nulls
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.parsing.jsonparse import MAX_DEPTH
-from windlass.apimachinery.patches.patch import apply_json_patch
+from windlass.apimachinery.patches.patch import MAX_RESULT_BYTES, apply_json_patch
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError
@@ -36,9 +36,13 @@ def mutated(obj: Obj, patch: Any, kind: KindDefinition | None, old: Obj | None) 
     """
     encoded = orjson.dumps(obj)
     spend(len(encoded) // BYTES_PER_MICROSECOND)
+    _check_size(patch)
     result = _patched(obj, patch) if isinstance(patch, list) else _merged(obj, patch, kind)
-    if orjson.dumps(result) == encoded:
+    encoded_result = orjson.dumps(result)
+    if encoded_result == encoded:
         return obj
+    if len(encoded_result) > MAX_RESULT_BYTES:
+        raise EvaluationError(f"the mutated object exceeds {MAX_RESULT_BYTES} bytes")
     _check_identity(obj, result)
     if kind is None:
         return result
@@ -48,6 +52,21 @@ def mutated(obj: Obj, patch: Any, kind: KindDefinition | None, old: Obj | None) 
         return result
     kind.strategy.default(decoded.obj)
     return decoded.obj
+
+
+def _check_size(patch: Any) -> None:
+    """Reject a patch before it is copied. It may refer to one large value thousands of times."""
+    size = 0
+    pending = [patch]
+    while pending:
+        value = pending.pop()
+        size += len(value) + 1 if isinstance(value, str | bytes | list | dict) else 1
+        if size > MAX_RESULT_BYTES:
+            raise EvaluationError(f"the mutation exceeds {MAX_RESULT_BYTES} bytes")
+        if isinstance(value, list | dict):
+            pending += value
+        if isinstance(value, dict):
+            pending += value.values()
 
 
 def _patched(obj: Obj, patch: list[Any]) -> Obj:

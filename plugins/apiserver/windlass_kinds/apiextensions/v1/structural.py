@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.aio.fairness import import_off_loop
 from windlass.apimachinery.field_errors import forbidden, invalid, not_supported, required
-from windlass.apimachinery.report import Report
+from windlass.apimachinery.report import MAX_DEFAULT_BYTES, Report
 from windlass.apimachinery.structural.structure import (
     EMBEDDED,
     INT_OR_STRING,
@@ -15,7 +15,7 @@ from windlass.apimachinery.structural.structure import (
     compile_structure,
     fit,
 )
-from windlass.errors import FieldError
+from windlass.errors import FieldError, TooLargeError
 from windlass_kinds.apiextensions.v1.list_types import LIST_TYPE, MAP_KEYS, MAP_TYPE, validate_list_types
 from windlass_kinds.structural.patterns import compiled
 from windlass_kinds.structural.validation import validate_value
@@ -62,6 +62,8 @@ def validate_schema(
 ) -> list[FieldError]:
     """Return the errors of a version's schema. The cost of the `excused` CEL expressions is not limited."""
     found = list(_validate_root(schema, path, has_status=has_status))
+    if not found:
+        found = list(_validate_nested_defaults(schema, path))
     if found or not has_rules(schema):
         return found
     import_off_loop("windlass_kinds.cel")
@@ -246,6 +248,14 @@ def _validate_default(schema: Schema, path: str) -> Iterator[FieldError]:
     if report.unknown:
         yield invalid(path, schema["default"], f"must not have unknown fields: {', '.join(report.unknown)}")
     yield from validate_value(schema, default, (None, path))
+
+
+def _validate_nested_defaults(schema: Schema, path: str) -> Iterator[FieldError]:
+    """Check the size of the defaults with the defaults of their own fields, which can multiply at every level."""
+    try:
+        compile_structure(schema, report=Report(""))
+    except TooLargeError:
+        yield forbidden(path, f"the defaults within other defaults add more than {MAX_DEFAULT_BYTES} bytes")
 
 
 def _validate_default_by_rules(schema: Schema, path: str) -> Iterator[FieldError]:

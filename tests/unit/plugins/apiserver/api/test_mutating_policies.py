@@ -228,3 +228,12 @@ async def test_the_example_in_the_manual(api):
     await bind(api, declared, **binding["spec"])
     pod = await api.ok("POST", "/api/v1/namespaces/default/pods", {"metadata": {"name": "a"}, **TEMPLATE["template"]})
     assert pod["spec"]["securityContext"] == {"seccompProfile": {"type": "RuntimeDefault"}}
+
+
+async def test_a_mutation_that_repeats_a_large_value_is_rejected_before_it_is_copied(api):
+    variable = "Object.template.spec.containers.env{name: 'A' + string(n), value: object.metadata.annotations.large}"
+    await bind(api, policy(with_container(f"name: 'app', env: {list(range(40))}.map(n, {variable})")))
+    large = {**TEMPLATE, "metadata": {"name": "web", "annotations": {"large": "x" * 100_000}}}
+    answer = await api.call("POST", TEMPLATES, large)
+    assert answer.status == 403
+    assert "the mutation exceeds 3145728 bytes" in answer.json["message"]

@@ -3,17 +3,25 @@
 A collection stops the process for a time proportional to the generation that it examines. Python starts one when
 allocations exceed deallocations by a threshold. While a cache replaces old objects with new ones, the two cancel out,
 and the young generation grows to the size of the cache. So daemons also collect on a timer.
+
+Python counts objects, but one cycle may keep megabytes. So a full collection starts when the process has grown, which
+limits garbage and transient caches to a fraction of what is in use.
 """
 
 import gc
+import os
 import sys
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 from windlass.caches import clear_transient
 from windlass.parts import PARTS, has_main_thread
+
+if TYPE_CHECKING:
+    import asyncio
 
 YOUNG = 50_000
 """The first threshold of a process without latency requirements."""
@@ -34,12 +42,18 @@ RELEASE_INTERVAL_SECONDS = 300.0
 SMALL_HEAP_BLOCKS = 300_000
 """A heap with fewer blocks than this, besides those of the start, is collected in a few tens of milliseconds."""
 
-# A larger heap is collected at most this often, and only if it has grown by this factor since the last time.
-FULL_INTERVAL_SECONDS = 3600.0
-FULL_GROWTH = 1.25
+# A heap of any size is collected once it has grown by both this many bytes and this fraction.
+GARBAGE_BYTES = 24 << 20
+GARBAGE_FRACTION = 0.25
+GROWTH_CHECK_SECONDS = 1.0
+REST_FACTOR = 10
+"""The pause after a full collection, as a multiple of its duration. Load that comes and goes also looks like growth."""
 
 M_ARENA_MAX = -8
 """The `mallopt` parameter for the number of heaps, from glibc's malloc.h."""
+M_MMAP_THRESHOLD = -3
+TLS_BUFFER_BYTES = 256 * 1024
+"""What uvloop allocates for each TLS connection, and seldom uses."""
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""
@@ -71,21 +85,62 @@ def release_memory_periodically() -> None:
     """Empty the transient caches and collect old reference cycles, for the life of the running event loop."""
     import asyncio  # noqa: PLC0415 - as above
 
-    loop = asyncio.get_running_loop()
-    small = sys.getallocatedblocks() + SMALL_HEAP_BLOCKS
+    _Releaser(asyncio.get_running_loop()).start()
 
-    def release(collected_at: float, blocks_then: int) -> None:
+
+class _Releaser:
+    """Frees what a process no longer needs, whenever it has grown and every few minutes."""
+
+    def __init__(self, loop: "asyncio.AbstractEventLoop") -> None:
+        self._loop = loop
+        self._small_blocks = sys.getallocatedblocks() + SMALL_HEAP_BLOCKS
+        self._blocks = sys.getallocatedblocks()
+        self._bytes = resident_bytes()
+        self._rests_until = loop.time()
+
+    def start(self) -> None:
+        """Set the timers."""
+        self._loop.call_later(GROWTH_CHECK_SECONDS, self._check_growth)
+        self._loop.call_later(RELEASE_INTERVAL_SECONDS, self._release_unused)
+
+    def _check_growth(self) -> None:
+        self._loop.call_later(GROWTH_CHECK_SECONDS, self._check_growth)
+        if self._loop.time() >= self._rests_until and self._has_grown():
+            clear_transient()
+            self._collect()
+
+    def _has_grown(self) -> bool:
+        # Blocks count too, because garbage that fills the gaps in a heap does not enlarge it.
+        bytes_limit = self._bytes + max(GARBAGE_BYTES, self._bytes * GARBAGE_FRACTION)
+        blocks_limit = self._blocks + max(SMALL_HEAP_BLOCKS, self._blocks * GARBAGE_FRACTION)
+        return resident_bytes() > bytes_limit or sys.getallocatedblocks() > blocks_limit
+
+    def _release_unused(self) -> None:
+        self._loop.call_later(RELEASE_INTERVAL_SECONDS, self._release_unused)
         clear_transient()
-        blocks = sys.getallocatedblocks()
-        is_due = loop.time() - collected_at >= FULL_INTERVAL_SECONDS
-        if blocks < small or (is_due and blocks > blocks_then * FULL_GROWTH):
-            gc.collect()
-            _trim_heap()
-            collected_at = loop.time()
-            blocks_then = sys.getallocatedblocks()
-        loop.call_later(RELEASE_INTERVAL_SECONDS, release, collected_at, blocks_then)
+        if sys.getallocatedblocks() < self._small_blocks:
+            self._collect()
+        else:  # the limits follow a process that has shrunk
+            self._blocks = min(self._blocks, sys.getallocatedblocks())
+            self._bytes = min(self._bytes, resident_bytes())
 
-    loop.call_later(RELEASE_INTERVAL_SECONDS, release, loop.time(), sys.getallocatedblocks())
+    def _collect(self) -> None:
+        started = time.thread_time()
+        gc.collect()
+        _trim_heap()
+        self._blocks = sys.getallocatedblocks()
+        self._bytes = resident_bytes()
+        self._rests_until = self._loop.time() + (time.thread_time() - started) * REST_FACTOR
+
+
+def resident_bytes() -> int:
+    """Return the memory that the process has written to. Without `/proc`, return 0."""
+    try:
+        with open("/proc/self/statm", "rb") as file:  # noqa: PTH123 - commands do without pathlib
+            _, resident, from_files, *_ = file.read().split()
+    except OSError:
+        return 0
+    return (int(resident) - int(from_files)) * os.sysconf("SC_PAGE_SIZE")
 
 
 def use_one_heap() -> None:
@@ -94,10 +149,23 @@ def use_one_heap() -> None:
     glibc gives each thread a heap of its own, and `malloc_trim` does not shrink those. Each keeps the largest block
     that its thread ever freed, such as an old copy of Python's table of interned strings.
     """
+    _set_malloc_option(M_ARENA_MAX, 1)
+
+
+def map_large_blocks() -> None:
+    """Give each large block pages of its own, which take memory only from their first use until the block is freed.
+
+    glibc soon takes such blocks from its heap instead, where a connection's buffer gets pages that are already dirty.
+    It costs a few system calls for each read from a TLS connection.
+    """
+    _set_malloc_option(M_MMAP_THRESHOLD, TLS_BUFFER_BYTES)
+
+
+def _set_malloc_option(option: int, value: int) -> None:
     from windlass.libc import libc  # noqa: PLC0415 - imports ctypes
 
     if set_option := getattr(libc, "mallopt", None):
-        set_option(M_ARENA_MAX, 1)
+        set_option(option, value)
 
 
 def _trim_heap() -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import itertools
 import subprocess
 import sys
 import weakref
@@ -92,17 +93,60 @@ def test_a_small_heap_is_collected_and_transient_caches_are_emptied(fire):
     assert cache.cache_info().currsize == 0
 
 
-def test_a_large_heap_is_collected_hourly_and_only_after_it_has_grown(fire, monkeypatch):
-    def is_collected_within(seconds, blocks):
-        monkeypatch.setattr("sys.getallocatedblocks", lambda: blocks)
-        alive = old_garbage()
-        for _ in range(int(seconds / gc_tuning.RELEASE_INTERVAL_SECONDS)):
-            fire(gc_tuning.RELEASE_INTERVAL_SECONDS)
-        return alive() is None
+@pytest.fixture
+def heap(monkeypatch):
+    """The size that a large process reports. Request it before `fire`."""
+    size = SimpleNamespace(bytes=1 << 30, blocks=10**7)
+    monkeypatch.setattr(gc_tuning, "resident_bytes", lambda: size.bytes)
+    monkeypatch.setattr("sys.getallocatedblocks", lambda: size.blocks)
+    monkeypatch.setattr("time.thread_time", lambda: 0.0)
+    return size
 
-    assert not is_collected_within(1800, 10**12)
-    assert is_collected_within(1800, 10**12)
-    assert not is_collected_within(7200, 10**12)
+
+def is_collected_at_next_check(fire):
+    alive = old_garbage()
+    fire(gc_tuning.GROWTH_CHECK_SECONDS)
+    return alive() is None
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("measure", ["bytes", "blocks"])
+def test_a_large_heap_is_collected_once_it_has_grown_by_a_quarter(heap, fire, measure):
+    cache = transient(lru_cache(str))
+    cache(1)
+    start = getattr(heap, measure)
+    setattr(heap, measure, start * 1.2)
+    assert not is_collected_at_next_check(fire)
+    setattr(heap, measure, start * 1.3)
+    assert is_collected_at_next_check(fire)
+    assert cache.cache_info().currsize == 0
+    assert not is_collected_at_next_check(fire), "what is left is in use"
+
+
+@pytest.mark.long
+def test_a_slow_collection_is_followed_by_a_rest(heap, fire, monkeypatch):
+    seconds = itertools.count(step=0.15)
+    monkeypatch.setattr("time.thread_time", lambda: next(seconds))
+    heap.bytes *= 2
+    assert is_collected_at_next_check(fire)
+    heap.bytes *= 2
+    assert not is_collected_at_next_check(fire)
+    assert is_collected_at_next_check(fire)
+
+
+@pytest.mark.long
+def test_the_limit_follows_a_heap_that_has_shrunk(heap, fire):
+    heap.blocks *= 1.1
+    heap.bytes //= 2
+    fire(gc_tuning.RELEASE_INTERVAL_SECONDS)
+    heap.bytes *= 1.3
+    assert is_collected_at_next_check(fire)
+
+
+def test_resident_bytes_counts_what_is_written():
+    before = gc_tuning.resident_bytes()
+    block = b"x" * (40 << 20)
+    assert gc_tuning.resident_bytes() - before == pytest.approx(len(block), rel=0.2)
 
 
 FREED_BY_A_THREAD = """

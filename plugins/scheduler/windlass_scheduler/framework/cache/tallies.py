@@ -147,7 +147,7 @@ class Tallies:
 
     def cache_clear(self) -> None:
         """Drop the log, which keeps deleted pods in memory. A tally that is behind is recounted."""
-        self._log.clear()
+        self._log = []  # not in place: in a shared process, another thread calls this
 
     def change(self, neighbour: Neighbour, row: int, delta: int) -> None:
         """Record that a pod was added (1) or removed (-1)."""
@@ -183,7 +183,8 @@ class Tallies:
     def _catch_up(self, tally: RunningTally) -> None:
         """Replay the changes that a tally has missed, or count it again if that takes fewer steps."""
         behind = self._changes - tally.seen
-        can_replay = tally.seen >= 0 and behind <= len(self._log)
+        log = self._log
+        can_replay = tally.seen >= 0 and behind <= len(log)
         placed = {}
         steps = RECOUNT_STEPS
         for neighbour in () if can_replay and behind <= steps else self._candidates(tally.weigh):
@@ -192,7 +193,7 @@ class Tallies:
             if can_replay and behind <= steps:
                 break
         if can_replay and behind <= steps:
-            for neighbour, row, delta in self._log[-behind:]:
+            for neighbour, row, delta in log[-behind:]:
                 if weight := tally.weight(neighbour):
                     tally.add(row, weight, delta)
         else:

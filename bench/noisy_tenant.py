@@ -3,7 +3,7 @@
 The tenant is a ServiceAccount that may edit its own namespace. It runs in a process of its own. Meanwhile the
 administrator reads and writes, and another ServiceAccount rolls out a Deployment again and again. Everything runs on
 loopback. The exit code is 1 if a target is missed: a rollout completes, no Node turns NotReady, and the administrator's
-99th percentile is under 1 s.
+99th percentile is under 1 s. With `--single-process`, the peak of the cluster's memory is also under 400 MB.
 """
 
 import argparse
@@ -17,6 +17,7 @@ import time
 from collections import Counter
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from pathlib import Path
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -49,6 +50,7 @@ REPLICAS = 10
 OPENED_AT_ONCE = 50
 QUIET_SECONDS = 5
 SET_UP_SECONDS = 180
+SINGLE_PROCESS_MEGABYTES = 400
 
 
 class Tenant:
@@ -61,6 +63,7 @@ class Tenant:
         self.watch = f"{NOISY}?watch=1&resourceVersion={revision}"
         self.counts = Counter()
         self._opening = asyncio.Semaphore(OPENED_AT_ONCE)
+        self._has_started = asyncio.Event()
 
     def uploads(self):
         """bodies that stall, on a path that needs no role"""
@@ -139,6 +142,7 @@ class Tenant:
                     self.counts[f"{name} open"] -= 1
                 self.counts[f"{name} ended" if status in ("101", "200") else f"{name} with status {status}"] += 1
                 writer.transport.abort()
+            await self._has_started.wait()  # retries would delay the loads that have not started
             await asyncio.sleep(1)
 
     async def _repeat(self, name, request_of):
@@ -170,6 +174,7 @@ class Tenant:
                 await asyncio.sleep(0)
                 async with self._opening:  # first come, first served
                     pass
+            self._has_started.set()
             pipe.send(None)
             await asyncio.to_thread(pipe.recv)
             pipe.send(+self.counts)
@@ -280,6 +285,13 @@ async def observe(title, admin, tenant, data_dir, duration):
     return bool(rollouts) and is_ready and p99 < 1
 
 
+def peak_megabytes(data_dir):
+    """Return the sum of the largest resident size that each process has had. Shared pages count in each."""
+    statuses = [Path(f"/proc/{pid}/status").read_text() for pid in processes(data_dir.root)]
+    kibibytes = [int(status.partition("VmHWM:")[2].split()[0]) for status in statuses]
+    return sum(kibibytes) * 1024 / 1e6
+
+
 async def measure(data_dir, options):
     port = urlsplit(yaml.safe_load(data_dir.kubeconfig("admin").read_text())["clusters"][0]["cluster"]["server"]).port
     ca = str(data_dir.root / "pki" / "ca.crt")
@@ -309,7 +321,9 @@ async def measure(data_dir, options):
                 print("\nThe tenant:", ", ".join(f"{count} {name}" for name, count in sorted(pipe.recv().items())))
             finally:
                 noise.kill()
-    return is_met
+    peak = peak_megabytes(data_dir)
+    print(f"Peak resident memory of all processes: {peak:.0f} MB")
+    return is_met and (peak < SINGLE_PROCESS_MEGABYTES or not options.single_process)
 
 
 def parse_load(text):

@@ -1,8 +1,13 @@
 """Limits and file paths of the API server."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from windlass.certificates import LIFETIME_SECONDS
+from windlass.parts import PARTS
+
+MAX_WATCHES = 10_000
+SHARED_WATCHES = 1500
+"""With `up --single-process`, which also allows fewer connections."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +31,7 @@ class ApiConfig:
     max_body_bytes: int = 3 * 1024 * 1024
     max_read_requests: int = 400
     max_write_requests: int = 200
-    max_watches: int = 10_000
+    max_watches: int = field(default_factory=lambda: SHARED_WATCHES if PARTS else MAX_WATCHES)
     request_timeout_seconds: float = 60.0
     min_watch_timeout_seconds: float = 1800.0
     bookmark_interval_seconds: float = 60.0

@@ -22,7 +22,7 @@ import click
 
 from windlass.cli.main import cli, main
 from windlass.errors import WindlassError
-from windlass.gc_tuning import use_one_heap
+from windlass.gc_tuning import map_large_blocks, use_one_heap
 from windlass.parts import CURRENT_PART, PARTS, Part
 
 SWITCH_SECONDS = 0.001
@@ -32,6 +32,7 @@ SWITCH_SECONDS = 0.001
 def run_together(log_dir: Path, commands: Sequence[Sequence[str]]) -> None:
     """Run the servers until SIGTERM or SIGINT."""
     use_one_heap()
+    map_large_blocks()
     sys.setswitchinterval(SWITCH_SECONDS)
     PARTS.extend(Part(command[0], _open_log(log_dir / f"{command[0]}.log")) for command in commands)
     threads = {}

@@ -14,6 +14,7 @@ from weakref import WeakSet
 from windlass.aio.turns import is_within_share
 from windlass.errors import WindlassError
 from windlass.logs import get_logger
+from windlass.parts import PARTS
 from windlass.serving.same_process import LocalPeer
 
 LINK = "windlass.link"
@@ -24,6 +25,10 @@ MAX_UNAUTHENTICATED = 2048
 MAX_AUTHENTICATED = 32_768
 BUFFER_BYTES = 256 << 20
 """For the requests that are being received or served and the responses that are not yet read, together."""
+# The same three with `up --single-process`, which is for small machines. A TLS connection with a request takes 80 kB.
+SHARED_UNAUTHENTICATED = 256
+SHARED_AUTHENTICATED = 1800
+SHARED_BUFFER_BYTES = 64 << 20
 SMALL_BYTES = 16 << 10
 """Smaller buffers are not counted: an open TLS connection costs more than this anyway."""
 RECORD_BYTES = 64 << 10
@@ -72,14 +77,17 @@ class Links:
     """The limited connections of one server. `max_files` is the process's limit of open files."""
 
     def __init__(self, max_files: int) -> None:
+        unauthenticated = SHARED_UNAUTHENTICATED if PARTS else MAX_UNAUTHENTICATED
+        authenticated = SHARED_AUTHENTICATED if PARTS else MAX_AUTHENTICATED
+        self.buffer_bytes = SHARED_BUFFER_BYTES if PARTS else BUFFER_BYTES
         # The rest is for administrators, the store, and the second descriptor of a WebSocket or a proxied request.
-        self.unauthenticated = Roster("unauthenticated", min(max_files // 8, MAX_UNAUTHENTICATED))
-        self.authenticated = Roster("authenticated", min(max_files // 2, MAX_AUTHENTICATED))
+        self.unauthenticated = Roster("unauthenticated", min(max_files // 8, unauthenticated))
+        self.authenticated = Roster("authenticated", min(max_files // 2, authenticated))
         self.all: WeakSet[Link] = WeakSet()
         """Includes those that are exempt from the limits."""
         self._buffered: dict[Link, int] = {}
         self._buffered_by_owner: Counter[str] = Counter()
-        self._free_bytes = BUFFER_BYTES
+        self._free_bytes = self.buffer_bytes
         self._suppressed_until: dict[str, float] = {}
 
     def warn(self, event: str, **fields: object) -> None:
@@ -204,7 +212,7 @@ class Link:
             if size > SMALL_BYTES:
                 self._links.count_bytes(self, size)
                 if not self._links.has_memory_for(self.owner):
-                    self._links.warn("too_much_buffered_data", client=self.owner, limit_bytes=BUFFER_BYTES)
+                    self._links.warn("too_much_buffered_data", client=self.owner, limit_bytes=self._links.buffer_bytes)
                     self.abort()
 
     def abort(self) -> None:

@@ -13,6 +13,7 @@ import uvicorn
 from structlog.testing import capture_logs
 
 from tests.support.waiting import eventually
+from windlass.api import config as api_config
 from windlass.serving import acceptor, links
 from windlass.serving.http import MAX_PIPELINED
 from windlass.serving.links import link_of
@@ -213,3 +214,12 @@ async def test_the_agent_lifts_the_deadline_of_an_authorized_stream(group, unaut
     await StreamRoutes(None, None)({"path": "/", "extensions": extensions}, events.get, asyncio.Queue().put)
     assert state.unauthenticated.count == unauthenticated
     link.forget()
+
+
+def test_a_shared_process_has_limits_for_a_small_machine(monkeypatch):
+    for module in (links, api_config):
+        monkeypatch.setattr(module, "PARTS", ["apiserver"])
+    state = links.Links(1 << 20)
+    connections = state.authenticated.limit + state.unauthenticated.limit
+    assert connections * 80_000 + state.buffer_bytes < 235_000_000, "an idle process has 165 of the 400 MB"
+    assert api_config.ApiConfig().max_watches < state.authenticated.limit

@@ -8,12 +8,12 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from enum import StrEnum
-from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.types import ObjView
+from windlass.caches import bounded_cache
 from windlass.plugin.hostfs.files import read_or_empty
 
 NAMESPACE = "kube-system"
@@ -101,7 +101,7 @@ def report_of(node: ObjView) -> Report:
     return _parse_report(annotations_of(node).get(REPORT, ""))
 
 
-@lru_cache(maxsize=1024)
+@bounded_cache(1024)
 def _parse_report(text: str) -> Report:
     try:
         given = json.loads(text)

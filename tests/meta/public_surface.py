@@ -22,6 +22,7 @@ RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = [f"windlass.{name}" for name in ("plugin.interfaces", "plugin.hostfs", "testing.conformance", "objects")]
 PACKAGES += ["windlass_kinds.objects", "windlass_hostlib.hostnet"]
 MODULES = ["kinds", "client", "apis.resources", "commands", "documents", "operators", "plugin.reports", "typed"]
+MODULES += ["caches"]
 MODULES += [f"plugin.{name}" for name in ("apiserver", "contexts", "formats", "node_workers", "traces")]
 MODULES += [
     "errors",

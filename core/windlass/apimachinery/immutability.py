@@ -7,6 +7,7 @@ from typing import Any
 from windlass.apimachinery.field_errors import immutable
 from windlass.apimachinery.schema import ApiField, Either, ListOf, MapOf, Nested, ObjectSchema
 from windlass.apimachinery.types import Obj
+from windlass.caches import transient
 from windlass.errors import FieldError
 
 Declaration = type[ObjectSchema] | ApiField
@@ -50,6 +51,7 @@ def _item_key(field: ListOf, index: int, item: Any) -> Any:
     return repr([item.get(key) for key in keys]) if keys and isinstance(item, dict) else index
 
 
+@transient
 @lru_cache(maxsize=1024)
 def _has_immutable(root: Declaration) -> bool:
     """Return whether a declaration is or contains an immutable field. Schemas may be recursive."""

@@ -8,9 +8,10 @@ r"""The JSONPath of printer columns, of paths in definitions and of `windlass ge
 import operator
 import re
 from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache
 from itertools import islice
 from typing import Any
+
+from windlass.caches import bounded_cache
 
 Step = Callable[[Any], Iterator[Any]]
 MAX_MATCHES = 1_000_000
@@ -45,7 +46,7 @@ def first(path: str, value: Any) -> Any:
     return next(iter(find(path, value)), None)
 
 
-@lru_cache(maxsize=4096)
+@bounded_cache(4096, expansion=50)
 def _compiled(path: str, *, strict: bool) -> Sequence[Sequence[Step]]:
     text = path.strip().removeprefix("{").removesuffix("}").removeprefix("$")
     steps = []

@@ -6,9 +6,10 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 import orjson
 
-from windlass.caches import Cache, transient
+from windlass.caches import ByteLimit, Cache, transient
 
 KNOWN_VALUES = 512
+KNOWN_BYTES = 2 << 20
 MAX_BYTES = 16 * 1024
 """Results for larger arguments are not cached."""
 
@@ -33,6 +34,7 @@ def memoize_by_value(
     that occur for the first time.
     """
     results: dict[bytes, Result] = {}
+    limit = ByteLimit(KNOWN_BYTES)
     seen: set[int] = set()
     misses = 0
 
@@ -55,7 +57,7 @@ def memoize_by_value(
             seen.add(hash(key))
             return uncached(*values)  # type: ignore[call-arg]
         result = function(*values)  # type: ignore[call-arg]
-        if len(results) >= KNOWN_VALUES:
+        if limit.overflows_with(2 * len(key)) or len(results) >= KNOWN_VALUES:
             results.clear()
         results[_trimmed(key)] = _trimmed(result)
         return result

@@ -3,11 +3,10 @@
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import Any
 
 from windlass.apimachinery import names
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 from windlass.errors import BadRequestError
 
 MAX_SELECTOR_LENGTH = 16 * 1024
@@ -92,8 +91,7 @@ def parse_label_selector(text: str) -> LabelSelector:
     return _parse_labels(text)
 
 
-@transient
-@lru_cache(maxsize=1024)
+@bounded_cache(1024, expansion=30)
 def _parse_labels(text: str) -> LabelSelector:
     parser = _Parser(text)
     requirements = []

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 KEPT = 100
+MESSAGE_LENGTH = 8192
 KEPT_SECONDS = 3600.0
 """How long a failure that does not recur is reported. It is longer than the longest back-off of a work queue."""
 PAUSE_SECONDS = 300.0
@@ -36,7 +37,7 @@ class Failures:
         now = time.monotonic()
         earlier = self._failed.pop((call, subject), None)
         since = earlier.since if earlier and earlier.expires > now else datetime.now(UTC)
-        self._failed[call, subject] = Failure(call, subject, message, since, now + KEPT_SECONDS)
+        self._failed[call, subject] = Failure(call, subject, message[:MESSAGE_LENGTH], since, now + KEPT_SECONDS)
         for key in list(self._failed)[:-KEPT]:
             self._failed.pop(key, None)
 

@@ -25,6 +25,8 @@ from windlass.logs import get_logger
 EVENTS = Resource("", "v1", "events")
 QUEUE = 2048
 KNOWN = 4096
+MESSAGE_LENGTH = 1024
+"""Longer messages are cut before they are queued, which limits the queue in bytes."""
 KNOWN_SECONDS = 3600.0
 """An event that has not occurred for this long is forgotten. By then the API server has deleted its Event."""
 BURST = 25  # this and the refill rate are client-go's
@@ -102,7 +104,7 @@ class EventRecorder:
         reference = _reference(obj)
         about = (reference.get("uid") or "", reference.get("namespace") or "", reference.get("name") or "")
         source = (*about, reference.get("fieldPath") or "", event_type)
-        key = (*source, reason, message)
+        key = (*source, reason, message[:MESSAGE_LENGTH])
         self._counts["recorded"] += 1
         record = self._records.get(key)
         if record is None and len(self._queue) >= QUEUE:
@@ -194,7 +196,7 @@ class EventRecorder:
             "involvedObject": reference,
             "type": event_type,
             "reason": reason,
-            "message": message[:1024],
+            "message": message,
             "source": {"component": self._component, "host": self._host},
             "reportingComponent": self._component,
             "reportingInstance": self._host,

@@ -7,9 +7,9 @@ from typing import Any
 
 import orjson
 
-from windlass.caches import transient
+from windlass.caches import PARSED_JSON, BoundedDict
 
-KNOWN = 4096
+KNOWN_BYTES = 8 << 20
 _NESTED = frozenset({"template", "spec", "containers", "initContainers"})
 """Parts that often differ in one field, such as the image, while their own parts are equal."""
 
@@ -18,17 +18,10 @@ class SharedParts:
     """Recently seen lists and mappings, by their JSON text. Shared parts must never be mutated."""
 
     def __init__(self) -> None:
-        self._known: dict[str, Any] = {}
-        transient(self)
-
-    def cache_clear(self) -> None:
-        """Forget the known parts. Objects keep theirs."""
-        self._known.clear()
+        self._known: BoundedDict[str, Any] = BoundedDict(KNOWN_BYTES)
 
     def share(self, obj: dict[str, Any]) -> dict[str, Any]:
         """Replace parts of an object with equal cached parts, and return it. The caller must own the object."""
-        if len(self._known) > KNOWN:
-            self._known.clear()
         for section in obj.values():
             if type(section) is dict:
                 self._share_parts(section)
@@ -38,8 +31,13 @@ class SharedParts:
         for name, part in section.items():
             if part and type(part) in (dict, list):
                 # As text, because the result of `dumps` keeps its whole 4 kB buffer.
-                section[name] = known = self._known.setdefault(orjson.dumps(part).decode(), part)
-                if known is part and name in _NESTED:
+                text = orjson.dumps(part).decode()
+                known = self._known.get(text)
+                if known is not None:
+                    section[name] = known
+                    continue
+                self._known.put(text, part, len(text) * PARSED_JSON)
+                if name in _NESTED:
                     for inner in part if type(part) is list else (part,):
                         if type(inner) is dict:
                             self._share_parts(inner)

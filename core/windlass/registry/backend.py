@@ -5,13 +5,15 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+import orjson
+
 from windlass.admission.chain import AdmissionChain
 from windlass.aio.fairness import on_loop, spend
 from windlass.apimachinery.scheme import KindDefinition, Resource, Scheme, Strategy
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apimachinery.types import Obj
 from windlass.auth.chain import AuthorizerChain
-from windlass.caches import transient
+from windlass.caches import PARSED_JSON, bounded_cache, transient
 from windlass.clock import Clock
 from windlass.plugin.interfaces.authn import ObjectReader, UserInfo
 from windlass.registry.options import Target
@@ -28,8 +30,7 @@ PARSE_COST = 20
 """The estimated microseconds that it takes to parse one object."""
 
 
-@transient
-@lru_cache(maxsize=256)
+@bounded_cache(256, max_bytes=16 << 20, size_of=lambda obj: len(orjson.dumps(obj)) * PARSED_JSON)
 def _parsed(cached: "CachedObject") -> Mapping[str, Any]:
     """Parse an object that most creates read, and cache the result. Callers never modify what a reader returns."""
     return cached.bare
@@ -67,7 +68,7 @@ class CacheReader:
         self._cache = cache
         self._scheme = scheme
         self._cache_of = transient(lru_cache(KNOWN_RESOURCES)(self._find))
-        self._all_parsed = lru_cache(PARSED_COLLECTIONS)(_all_parsed)
+        self._all_parsed = transient(lru_cache(PARSED_COLLECTIONS)(_all_parsed))
 
     def _find(self, resource: str, _scheme_revision: int) -> "tuple[KindCache | None, Strategy]":
         kind = self._scheme.by_name.get(resource)

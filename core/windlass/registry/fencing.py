@@ -8,12 +8,12 @@ guard fails if the cache was outdated. A write is only rejected on data from the
 import re
 import time
 from collections.abc import Awaitable
-from functools import lru_cache
 from typing import Protocol
 
 import orjson
 from prometheus_client import Histogram
 
+from windlass.caches import bounded_cache
 from windlass.errors import BadRequestError, ConflictError, GuardError
 from windlass.registry.backend import Backend
 from windlass.store.interface import Guard
@@ -33,7 +33,7 @@ def _fenced_error(why: str) -> ConflictError:
     return ConflictError(f"the write is fenced off: {why}; stop leading and start a new election")
 
 
-@lru_cache(maxsize=16)
+@bounded_cache(16)
 def parse_claim(header: str) -> tuple[str, str, int]:
     """Read the Windlass-Fence header: the Lease's key, holder and term. Raises 400."""
     namespace, _, rest = header.partition("/")
@@ -69,7 +69,7 @@ class Fence:
         return _guard(self._header, stored.value, stored.revision)
 
 
-@lru_cache(maxsize=16)
+@bounded_cache(16)
 def _guard(header: str, lease: bytes, revision: int) -> Guard:
     """Check a claim against its Lease. Thousands of writes may arrive between two renewals."""
     key, claimant, claimed_term = parse_claim(header)

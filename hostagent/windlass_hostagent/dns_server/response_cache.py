@@ -4,10 +4,12 @@ import random
 from collections import deque
 from collections.abc import Hashable, Iterable
 
+from windlass.caches import ByteLimit
 from windlass_hostagent.dns_server.view import ServiceKey
 from windlass_kinds.core.v1.services.host_names import is_encoded
 
 CACHED = 20_000
+CACHED_BYTES = 16 << 20
 
 
 class ResponseCache:
@@ -19,6 +21,7 @@ class ResponseCache:
     def __init__(self) -> None:
         self._responses: dict[Hashable, deque[bytes]] = {}
         self._queries: dict[ServiceKey | None, set[Hashable]] = {}
+        self._limit = ByteLimit(CACHED_BYTES)
 
     def get(self, query: Hashable) -> bytes | None:
         """Return a cached response, or None until all of its orders are cached."""
@@ -29,7 +32,7 @@ class ResponseCache:
 
     def put(self, query: Hashable, response: bytes, orders: int, service: ServiceKey | None) -> None:
         """Cache a response. `service` is the only Service that it depends on, or None if it may depend on any."""
-        if len(self._responses) >= CACHED:
+        if self._limit.overflows_with(2 * len(response)) or len(self._responses) >= CACHED:
             self._responses.clear()
             self._queries.clear()
         self._responses.setdefault(query, deque(maxlen=orders)).append(response)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from windlass import Clock
+from windlass.caches import ByteLimit
 from windlass.logs import get_logger
 from windlass_hostagent.dns_server.records import NOERROR, NOTIMP, NXDOMAIN, REFUSED, SERVFAIL
 from windlass_hostagent.dns_server.wire import (
@@ -28,6 +29,9 @@ PORT = 53
 TIMEOUT_SECONDS = 2.0
 ROUNDS = 2
 CACHED = 10_000
+CACHED_BYTES = 16 << 20
+LIFETIME_BYTES = 100
+"""The memory for the position and the TTL of one record."""
 MAX_TTL_SECONDS = 30
 NEGATIVE_SECONDS = 5
 MAX_CONCURRENT_QUERIES = 512
@@ -58,6 +62,7 @@ class ReplyCache:
         self._clock = clock
         self._size = size
         self._entries: OrderedDict[bytes, _CacheEntry] = OrderedDict()
+        self._limit = ByteLimit(CACHED_BYTES)
 
     def __len__(self) -> int:
         return len(self._entries)
@@ -90,6 +95,8 @@ class ReplyCache:
         if seconds <= 0:
             return
         now = self._clock.monotonic()
+        if self._limit.overflows_with(len(query) + len(reply) + len(found) * LIFETIME_BYTES):
+            self._entries.clear()
         self._entries[query[2:]] = _CacheEntry(reply, found, now, now + seconds)
         while len(self._entries) > self._size:
             self._entries.popitem(last=False)

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from queue import SimpleQueue
 
+import orjson
+
 from windlass import Clock, Obj
 from windlass.aio.escapes import original
 from windlass.apimachinery.meta import deep_copy_json
@@ -18,6 +20,8 @@ from windlass_hostagent.pod_fields import pod_ips
 
 METHOD = "on_container_event"
 MAX_QUEUED = 10_000
+MAX_QUEUED_BYTES = 16 << 20
+"""The JSON of the events' pods."""
 SLOW_SECONDS = 10.0
 
 
@@ -42,7 +46,10 @@ class _Delivery:
     def __init__(self, extension: Extension[ContainerListener], clock: Clock) -> None:
         self._extension = extension
         self._clock = clock
-        self._queue: SimpleQueue[ContainerEvent | None] = SimpleQueue()
+        self._queue: SimpleQueue[tuple[ContainerEvent, int] | None] = SimpleQueue()
+        """The events with their sizes."""
+        # Two counters, so that each has only one thread that writes it.
+        self._put_bytes = self._taken_bytes = 0
         self._thread: threading.Thread | None = None
         self._busy_since: float | None = None
         self._error = ""
@@ -52,11 +59,13 @@ class _Delivery:
         if self._thread is None:
             self._thread = threading.Thread(target=self._work, daemon=True, name=self._extension.name)
             self._thread.start()
-        if self._queue.qsize() < MAX_QUEUED:
-            self._queue.put(event)
+        if self._queue.qsize() < MAX_QUEUED and self._put_bytes - self._taken_bytes < MAX_QUEUED_BYTES:
+            size = len(orjson.dumps(event.pod))
+            self._put_bytes += size
+            self._queue.put((event, size))
         elif not self._overflowing:
             self._overflowing = True
-            self._report(f"has {MAX_QUEUED} events queued, so new ones are dropped")
+            self._report(f"has {self._queue.qsize()} events queued, so new ones are dropped")
 
     def close(self) -> None:
         self._queue.put(None)
@@ -72,7 +81,9 @@ class _Delivery:
                 raise TypeError(f"{METHOD} must not be `async def`")
 
     def _work(self) -> None:
-        while (event := self._queue.get()) is not None:
+        while (queued := self._queue.get()) is not None:
+            event, size = queued
+            self._taken_bytes += size
             self._busy_since = self._clock.monotonic()
             try:
                 self._call(replace(event, pod=deep_copy_json(event.pod)))

@@ -15,11 +15,11 @@ import hashlib
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import NamedTuple
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_sidecar
+from windlass.caches import bounded_cache
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.pod_fields import declared_containers, log_name, restart_policy
 from windlass_hostagent.pods.config.start_order import WAITING_FOR_CONTAINER, awaited_by
@@ -107,7 +107,7 @@ def definition_hash(container: Obj) -> str:
     return _digest(container["name"], container["image"])
 
 
-@lru_cache(1024)
+@bounded_cache(1024)
 def _digest(name: str, image: str) -> str:
     """Return the digest. It is cached because all pods of a template have the same one."""
     return hashlib.sha256(json.dumps([name, image]).encode()).hexdigest()[:16]

@@ -1,9 +1,9 @@
 """Content negotiation: full objects, a Table or metadata only, as JSON or YAML."""
 
 from dataclasses import dataclass
-from functools import lru_cache
 
 from windlass.apimachinery import protobuf
+from windlass.caches import bounded_cache
 from windlass.errors import NotAcceptableError, UnsupportedMediaTypeError
 
 READABLE = ("application/json", "application/yaml")
@@ -28,7 +28,7 @@ class Representation:
         return "application/yaml" if self.yaml else "application/json"
 
 
-@lru_cache(maxsize=1024)
+@bounded_cache(1024)
 def negotiate(accept: str, *, forms: bool = True) -> Representation:
     """Return the client's first supported choice. `forms` enables Table and metadata-only. Raises 406."""
     for offer in accept.split(","):
@@ -47,7 +47,7 @@ def negotiate(accept: str, *, forms: bool = True) -> Representation:
     raise NotAcceptableError(f"only the following media types are accepted: {', '.join(READABLE)}")
 
 
-@lru_cache(maxsize=256)
+@bounded_cache(256)
 def wants_aggregated_discovery(accept: str) -> str:
     """Return the version (`v2`, `v2beta1`) of aggregated discovery that a client prefers, '' for the plain form."""
     for offer in accept.split(","):

@@ -1,11 +1,10 @@
 """Parses a request path into API group, version, resource, namespace, name and subresource."""
 
 import re
-from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 from windlass.errors import BadRequestError, NotFoundError
 
 MAX_PATH_LENGTH = 4096
@@ -38,8 +37,7 @@ class ParsedPath(NamedTuple):
         return "/watch/" in self.text and WATCH.match(self.text) is not None
 
 
-@transient
-@lru_cache(maxsize=8192)
+@bounded_cache(8192, expansion=4)
 def parse_path(raw: bytes) -> ParsedPath:
     """Parse an undecoded path. Raises 400 for an invalid segment, 404 for an empty one."""
     if len(raw) > MAX_PATH_LENGTH:

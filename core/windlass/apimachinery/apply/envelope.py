@@ -17,7 +17,7 @@ from windlass.apimachinery.apply.fieldset import FieldSet
 from windlass.apimachinery.apply.managers import Entry
 from windlass.apimachinery.decoding.nulls import drop_nulls, null_fields, with_nulls
 from windlass.apimachinery.types import Obj
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 
 _KEY = b',"managedFields":'
 _BEGIN = _KEY + b'[{"manager":'
@@ -154,8 +154,7 @@ def retimed(managed: bytes, time: str) -> bytes:
     return managed[:at] + time.encode() + managed[at + _TIME_LENGTH :]
 
 
-@transient
-@lru_cache(maxsize=_SKELETONS)
+@bounded_cache(_SKELETONS, max_bytes=16 << 20, expansion=20)
 def _skeleton(managed: bytes) -> tuple[Entry, ...] | None:
     try:
         entries = orjson.loads(managed)

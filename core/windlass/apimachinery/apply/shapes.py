@@ -18,6 +18,8 @@ from typing import Any, NamedTuple, Protocol
 
 from windlass.apimachinery.apply.fieldset import LEAF, SELF, FieldSet, is_member
 from windlass.apimachinery.apply.steps import FIELD, key_step, step_text, value_step
+from windlass.apimachinery.report import MAX_FINDINGS
+from windlass.caches import BoundedDict
 
 
 class Shape(Protocol):
@@ -54,7 +56,7 @@ class Comparison(NamedTuple):
     removed: FieldSet | None
 
 
-_KNOWN_STEPS = 4096
+_KNOWN_STEPS_BYTES = 1 << 20
 _PLAIN_KEYS = frozenset({str, int})
 _ABSENT: Any = object()
 WHOLE = Comparison(LEAF, None)
@@ -261,7 +263,7 @@ class ItemsShape:
         self.names = tuple(sorted(keys))
         self._defaults = tuple(keys[name] for name in self.names)
         self.item = item
-        self._known: dict[tuple[Any, ...], str] = {}
+        self._known: BoundedDict[tuple[Any, ...], str] = BoundedDict(_KNOWN_STEPS_BYTES)
 
     def keys_of(self, item: Any) -> tuple[Any, ...]:
         """Return the values of an item's keys; null for one that is absent and has no default."""
@@ -280,9 +282,8 @@ class ItemsShape:
             return key_step(self.names, keys)  # not cached: True equals 1, and lists are not hashable
         known = self._known.get(keys)
         if known is None:
-            if len(self._known) >= _KNOWN_STEPS:
-                self._known.clear()
-            known = self._known[keys] = key_step(self.names, keys)
+            known = key_step(self.names, keys)
+            self._known.put(keys, known, 2 * len(known))
         return known
 
     def extract(self, value: Any, *, added: bool) -> FieldSet | None:
@@ -406,7 +407,7 @@ def _order(ours: list[str], theirs: list[str]) -> list[str]:
 
 
 def duplicates(shape: Typed, value: Any, steps: tuple[str, ...] = ()) -> list[tuple[str, str]]:
-    """Return the path and the key of each duplicate list item."""
+    """Return the path and the key of each duplicate list item, up to about `MAX_FINDINGS` for a list."""
     found = []
     if type(value) is dict and isinstance(shape, FieldsShape):
         for key, item in value.items():
@@ -417,6 +418,8 @@ def duplicates(shape: Typed, value: Any, steps: tuple[str, ...] = ()) -> list[tu
     elif type(value) is list and isinstance(shape, ItemsShape | SetShape):
         seen: set[str] = set()
         for item in value:
+            if len(found) >= MAX_FINDINGS:
+                break
             step_to = shape.step_to(item)
             if step_to in seen:
                 found.append(("".join(map(step_text, steps)), step_text(step_to)))

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from windlass.apimachinery.decoding.gotypes import UNIONS, GoField, json_fields, struct_of_kind
 from windlass.apimachinery.types import Obj
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 
 _NULL_IF_ZERO = frozenset({"meta.v1.Time", "meta.v1.MicroTime", "runtime.RawExtension"})
 """Structs whose zero value is null. `omitempty` has no effect on a struct."""
@@ -86,8 +86,7 @@ def drop_nulls(parsed: Any, encoded: bytes) -> Any:
     return parsed
 
 
-@transient
-@lru_cache(maxsize=_KNOWN_KINDS)
+@bounded_cache(_KNOWN_KINDS)
 def _of_kind(api_version: str, kind: str) -> NullFields:
     if struct := struct_of_kind(api_version, kind):
         return _of_struct(struct)

@@ -26,6 +26,11 @@ SNAPSHOT_SECONDS = 300.0
 REBUILT_SECONDS = 60.0
 """For a snapshot from the history. With the full time, a token in use would last twice as long as in Kubernetes."""
 MAX_SNAPSHOTS = 512
+MAX_BYTES = 64 << 20
+"""For the objects that only snapshots keep, and the lists that refer to them."""
+NEWEST_BYTES = 1 << 20
+"""The most that the objects of a selection's newest snapshot count for. The cache still has nearly all of them."""
+REFERENCE_BYTES = 8
 MAX_FINISHED = 16
 """A list that was read to its end is needed only if a client repeats a request."""
 TOKEN_VERSION = "meta.k8s.io/v1"  # noqa: S105 - the format's name, not a secret
@@ -67,17 +72,22 @@ SnapshotKey = tuple[str, str, str, str, int]
 
 @dataclass(slots=True)
 class _Snapshot:
-    """A whole list at one revision. `readers` have received its first page and not yet its last."""
+    """A whole list at one revision. `readers` have received its first page and not yet its last.
+
+    `size` is that of all objects, and `own_bytes` estimates those that nothing else keeps.
+    """
 
     items: "Sequence[CachedObject]"
-    expires: float
-    readers: int
+    size: int
+    own_bytes: int
+    expires: float = 0.0
+    readers: int = 0
 
 
 class Snapshots:
     """The snapshots of paginated lists.
 
-    Each keeps old versions of objects in memory, so their number and age are limited.
+    Each keeps old versions of objects in memory, so their size, number and age are limited.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -87,9 +97,22 @@ class Snapshots:
     def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]", *, is_rebuilt: bool = False) -> None:
         """Keep a list for its later pages."""
         expires = self._clock.monotonic() + (REBUILT_SECONDS if is_rebuilt else SNAPSHOT_SECONDS)
-        kept = self._snapshots.pop(key, _Snapshot(items, expires, readers=0))
-        self._snapshots[key] = _Snapshot(items, max(expires, kept.expires), kept.readers + 1)
+        kept = self._snapshots.pop(key, None) or self._create(key, items)
+        kept.expires = max(expires, kept.expires)
+        kept.readers += 1
+        self._snapshots[key] = kept
         self._evict()
+
+    def _create(self, key: SnapshotKey, items: "Sequence[CachedObject]") -> _Snapshot:
+        """Return a new snapshot, and charge the previous one of its selection for the objects that have changed."""
+        earlier = [other for other in self._snapshots if other[:-1] == key[:-1] and other < key]
+        size = sum([len(item.encoded) for item in items])
+        if earlier:
+            previous = max(earlier)
+            revision = previous[-1]
+            changed = sum([len(item.encoded) for item in items if item.revision > revision])
+            self._snapshots[previous].own_bytes = self._snapshots[previous].size - (size - changed)
+        return _Snapshot(items, size, min(size, NEWEST_BYTES))
 
     def find(self, key: SnapshotKey) -> "Sequence[CachedObject] | None":
         """Return a list, or None if it is no longer kept."""
@@ -106,5 +129,11 @@ class Snapshots:
         now = self._clock.monotonic()
         for expired in [key for key, kept in self._snapshots.items() if kept.expires <= now]:
             del self._snapshots[expired]
-        while len(self._snapshots) > MAX_SNAPSHOTS:
-            self._snapshots.popitem(last=False)
+        total = sum(map(_charge, self._snapshots.values()))
+        while len(self._snapshots) > MAX_SNAPSHOTS or (total > MAX_BYTES and len(self._snapshots) > 1):
+            _, oldest = self._snapshots.popitem(last=False)
+            total -= _charge(oldest)
+
+
+def _charge(snapshot: _Snapshot) -> int:
+    return snapshot.own_bytes + len(snapshot.items) * REFERENCE_BYTES

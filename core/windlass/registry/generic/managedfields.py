@@ -24,6 +24,7 @@ from windlass.apimachinery.apply.shapes import SAME, Comparison, FieldsShape, co
 from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
+from windlass.caches import transient
 from windlass.clock import rfc3339
 from windlass.registry.backend import Backend
 from windlass.registry.generic.status import status_metadata
@@ -113,6 +114,7 @@ def _fields_of(shape: FieldsShape, obj: Obj) -> bytes:
     return _encoder_of_fields(shape)(owned) if "spec" in obj else envelope.dump_fields(shape.created(owned))
 
 
+@transient
 @lru_cache(maxsize=8)
 def _encoder_of_fields(shape: FieldsShape) -> Callable[[Obj], bytes]:
     return memoize_by_value(lambda owned: envelope.dump_fields(shape.created(owned)))

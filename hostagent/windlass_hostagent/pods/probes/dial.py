@@ -8,8 +8,8 @@ import socket
 import ssl
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from functools import lru_cache
 
+from windlass.caches import bounded_cache
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.timeout import probe_timeout
@@ -92,7 +92,7 @@ async def exchange(
                 break
 
 
-@lru_cache(maxsize=1024)
+@bounded_cache(1024)
 def _family(host: str) -> socket.AddressFamily | None:
     """Return the family of an IP address, and None for a name."""
     try:

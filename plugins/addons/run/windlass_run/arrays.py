@@ -4,9 +4,9 @@ import re
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import lru_cache
 
 from windlass import Obj
+from windlass.caches import bounded_cache
 from windlass.objects import annotations_of
 
 ANNOTATION = "windlass.dev/run-trials"
@@ -34,7 +34,7 @@ class Trials:
         return self.numbers[-1] == len(self.numbers) - 1
 
 
-@lru_cache(maxsize=16)
+@bounded_cache(16, expansion=30)
 def parse_trials(text: str) -> Trials:
     """Read a count, or Slurm's list of ranges. Raises ValueError."""
     listed, percent, parallel = text.strip().partition("%")

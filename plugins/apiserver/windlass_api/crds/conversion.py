@@ -12,13 +12,14 @@ import orjson
 
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.types import Obj
+from windlass.caches import PARSED_JSON, ByteLimit
 from windlass.errors import InternalServerError
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass_api.webhooks.caller import call_webhook
 from windlass_api.webhooks.review import WebhookError
 
 TIMEOUT_SECONDS = 30.0
-MAX_CACHED = 4096
+CACHED_BYTES = 32 << 20
 MUTABLE_METADATA = ("labels", "annotations")
 """The metadata that a webhook may change."""
 
@@ -37,6 +38,7 @@ class WebhookConversion:
         self._kind = spec["names"]["kind"]
         self._reader = reader
         self._cache: dict[bytes, Obj] = {}
+        self._limit = ByteLimit(CACHED_BYTES)
 
     def from_storage(self, obj: Obj) -> Obj:
         """Return a stored object as this version shows it."""
@@ -56,9 +58,10 @@ class WebhookConversion:
         missing = {key: obj for key, obj in review_request.items() if key not in self._cache}
         found = {key: self._cache[key] for key in review_request if key in self._cache}
         if missing:
-            found |= zip(missing, await self._convert(list(missing.values()), wanted), strict=True)
-        if len(self._cache) > MAX_CACHED:
-            self._cache.clear()
+            converted = await self._convert(list(missing.values()), wanted)
+            found |= zip(missing, converted, strict=True)
+            if self._limit.overflows_with(len(orjson.dumps(converted)) * PARSED_JSON):
+                self._cache.clear()
         self._cache |= found
 
     def _converted(self, obj: Obj, wanted: str) -> Obj:

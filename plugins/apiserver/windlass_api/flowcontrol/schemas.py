@@ -4,13 +4,12 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import Any
 
 from windlass.aio.turns import Turns
 from windlass.api.config import ApiConfig
 from windlass.apimachinery.types import Obj
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, Attributes
 from windlass.store.cache.watchcache import KindCache, WatchCache
 from windlass_api.flowcontrol.defaults import CATCH_ALL, EXEMPT, LEVELS, MANDATORY, SCHEMAS
@@ -62,7 +61,7 @@ class Classifier:
         self.levels: dict[str, Level] = {}
         self.schemas: dict[str, Schema] = {}
         """In matching order."""
-        self._rules_of = transient(lru_cache(KNOWN_USERS)(self._find_rules))
+        self._rules_of = bounded_cache(KNOWN_USERS)(self._find_rules)
         self._reload()
 
     def refresh(self) -> None:

@@ -7,7 +7,6 @@ import time
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Container, Iterator, Mapping, Sequence
-from functools import lru_cache
 from itertools import accumulate
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -18,7 +17,7 @@ from prometheus_client.registry import Collector
 
 from windlass import HttpContext
 from windlass.aio.fairness import offload
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.hookspecs import hookimpl
 from windlass.plugin.registration import DriverRegistration
@@ -101,7 +100,7 @@ class RequestMetrics(Collector):
         self._resources = resources
         self._lowercase_verbs = lowercase_verbs
         self.series: defaultdict[RequestLabels, Series] = defaultdict(Series)
-        self._series_of = transient(lru_cache(KNOWN_PATHS)(self._find_series))
+        self._series_of = bounded_cache(KNOWN_PATHS)(self._find_series)
 
     async def process_response(self, req: "ApiRequest", resp: "Response", *_outcome: object) -> None:
         """Count the request. The duration of a stream is the time until its headers are ready."""

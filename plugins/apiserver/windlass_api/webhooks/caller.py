@@ -3,11 +3,11 @@
 import base64
 import ssl
 from collections.abc import Mapping
-from functools import lru_cache
 from typing import Any
 
 from windlass.admission.webhook_redirects import REDIRECTS
 from windlass.aio.fairness import preload
+from windlass.caches import bounded_cache
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.tls import client_context
 from windlass_api.service_address import ServiceError, address_of, certified_name
@@ -17,7 +17,7 @@ Part = Mapping[str, Any]
 MAX_RESPONSE_BYTES = 3 << 20
 
 
-@lru_cache(maxsize=256)
+@bounded_cache(256, max_bytes=16 << 20, expansion=8)
 def _tls_context(bundle: str) -> ssl.SSLContext:
     """Return a TLS context that trusts a CA bundle (PEM in base64), or the system's CAs without one.
 

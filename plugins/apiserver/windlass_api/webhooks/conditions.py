@@ -1,15 +1,15 @@
 """Compile and evaluate the match conditions of webhooks. Imported lazily, because CEL is slow to import."""
 
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
 from typing import Any
 
+from windlass.caches import bounded_cache
 from windlass_kinds.admissionregistration.v1.webhook import VARIABLES
 from windlass_kinds.cel import Budget, BudgetError, EvaluationError, Program
 from windlass_kinds.cel.admission import Environment
 
 
-@lru_cache(maxsize=1024)
+@bounded_cache(1024, max_bytes=16 << 20, expansion=200)
 def _compiled(expression: str) -> Program:
     return Environment(VARIABLES).compile(expression)
 

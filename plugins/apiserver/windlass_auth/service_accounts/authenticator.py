@@ -3,13 +3,12 @@
 import base64
 import hashlib
 import hmac
-from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.names import ACCOUNTS_GROUP, LEGACY_ISSUER
-from windlass.caches import transient
+from windlass.caches import BoundedDict
 from windlass.errors import UnauthorizedError, UnavailableError
 from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, AUTHENTICATED_GROUP, Credentials, ObjectReader, UserInfo
 from windlass_auth.service_accounts.tokens import (
@@ -24,7 +23,7 @@ from windlass_auth.service_accounts.tokens import (
 EXTRA = "authentication.kubernetes.io"
 BOUND = {"pod": "pods", "secret": "secrets", "node": "nodes"}
 INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
-MAX_CACHED = 4096
+CACHED_BYTES = 16 << 20
 
 
 class ServiceAccountAuthenticator:
@@ -33,13 +32,8 @@ class ServiceAccountAuthenticator:
     def __init__(self, tokens: ServiceAccountTokens, reader: ObjectReader) -> None:
         self._tokens = tokens
         self._reader = reader
-        self._verified: OrderedDict[bytes, tuple[Claims, str]] = OrderedDict()
+        self._verified: BoundedDict[bytes, tuple[Claims, str]] = BoundedDict(CACHED_BYTES)
         """Each token's claims, and the ID of its key, which may be dropped later."""
-        transient(self)
-
-    def cache_clear(self) -> None:
-        """Forget the verified tokens, many of which belong to deleted pods."""
-        self._verified.clear()
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
         """Return the account, or None for no token or another issuer's.
@@ -62,13 +56,10 @@ class ServiceAccountAuthenticator:
         digest = hashlib.sha256("\0".join((token, *audiences)).encode("utf-8", "surrogateescape")).digest()
         known, key_id = self._verified.get(digest, (None, ""))
         if known is not None and key_id in self._tokens.keys.public:
-            self._verified.move_to_end(digest)
             self._tokens.check_times(known)
             return known
         claims = self._tokens.verify(token, audiences)
-        self._verified[digest] = claims, signer_of(token)
-        if len(self._verified) > MAX_CACHED:
-            self._verified.popitem(last=False)
+        self._verified.put(digest, (claims, signer_of(token)), 3 * len(token))
         return claims
 
     def _from_secret(self, claims: Claims, token: str) -> Claims:

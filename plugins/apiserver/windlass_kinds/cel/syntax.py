@@ -2,9 +2,9 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any, TypeVar
 
+from windlass.caches import bounded_cache
 from windlass_kinds.cel.errors import CompileError
 from windlass_kinds.cel.library import MESSAGES, overloads_of
 from windlass_kinds.cel.tokens import Token, tokenize
@@ -85,7 +85,7 @@ def parse(source: str) -> Node:
     return _parse_short(source) if len(source) < 1000 else _Parser(source).whole()
 
 
-@lru_cache(maxsize=256)
+@bounded_cache(256, expansion=100)
 def _parse_short(source: str) -> Node:
     """Parse with a cache: generated CRDs repeat their rules in every version, and wherever a type is used."""
     return _Parser(source).whole()

@@ -6,8 +6,9 @@ can take many seconds to compile. The estimate accepts any text; RE2 reports syn
 
 import re
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import NamedTuple
+
+from windlass.caches import bounded_cache
 
 MAX_INSTRUCTIONS = 700_000
 """RE2 gives up at about this size."""
@@ -53,7 +54,7 @@ class _Part:
         self.optionals = min(self.optionals + other.optionals * times, 1 << 40)
 
 
-@lru_cache(maxsize=256)
+@bounded_cache(256)
 def pattern_size(pattern: str) -> PatternSize:
     """Measure a pattern in one pass."""
     groups = [_Part()]

@@ -3,17 +3,21 @@
 Python's `re` can take exponential time, and it reads some Go expressions differently or not at all.
 """
 
-from functools import lru_cache
 from typing import Any
 
+from windlass.caches import bounded_cache
 from windlass_kinds.structural.pattern_size import pattern_size
 
 MAX_COMPILE_STEPS = 4_000_000
 """About a second."""
+INSTRUCTION_BYTES = 100
+"""The memory for one instruction of a compiled pattern, with the automaton that usual searches build."""
 _SYNTAX_CHECK_BYTES = 4096
 
 
-@lru_cache(maxsize=4096)
+@bounded_cache(
+    4096, max_bytes=32 << 20, size_of=lambda regex: regex.programsize * INSTRUCTION_BYTES, is_transient=False
+)
 def compiled(pattern: str) -> Any:
     """Compile a regular expression whose groups are not needed. Raises ValueError with the reason."""
     if pattern_size(pattern).compile_steps > MAX_COMPILE_STEPS:
@@ -42,6 +46,8 @@ def _compile(pattern: str, max_bytes: int | None = None) -> Any:
     except re2.error as error:
         reason = error.args[0] if error.args else pattern
         raise ValueError(reason.decode() if isinstance(reason, bytes) else str(reason)) from None
+    finally:
+        re2.purge()  # its own cache keeps 128 patterns of any size
 
 
 def is_match(pattern: str, text: str) -> bool:

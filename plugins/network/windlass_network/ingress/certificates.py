@@ -3,7 +3,6 @@
 import base64
 import binascii
 from datetime import UTC, datetime
-from functools import lru_cache
 
 from cryptography import x509
 from cryptography.exceptions import InternalError, UnsupportedAlgorithm
@@ -12,6 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from windlass import ObjView
+from windlass.caches import bounded_cache
 from windlass_network.ingress.model import Certificate
 
 
@@ -38,7 +38,8 @@ def create_placeholder() -> Certificate:
     return Certificate(certificate.public_bytes(Encoding.PEM), private)
 
 
-@lru_cache(maxsize=4096)  # loading an RSA key takes tens of milliseconds, and every change of endpoints is a new plan
+# Loading an RSA key takes tens of milliseconds, and every change of endpoints is a new plan.
+@bounded_cache(4096, max_bytes=64 << 20, is_transient=False)
 def _read(encoded_chain: str, encoded_key: str) -> Certificate:
     try:
         chain, key = (base64.b64decode(text, validate=True) for text in (encoded_chain, encoded_key))

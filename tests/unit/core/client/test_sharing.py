@@ -24,7 +24,7 @@ def test_parts_of_different_types_are_not_shared():
 
 
 def test_the_cache_is_bounded(monkeypatch):
-    monkeypatch.setattr(sharing, "KNOWN", 3)
+    monkeypatch.setattr(sharing, "KNOWN_BYTES", 1500)
     parts = SharedParts()
     for number in range(100):
         parts.share(pod("a", f"web:{number}"))

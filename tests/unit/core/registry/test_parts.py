@@ -1,5 +1,7 @@
 """Continue tokens, fences, names, delete options."""
 
+from types import SimpleNamespace
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -36,6 +38,27 @@ def test_snapshots_are_bounded_in_number_and_time():
     assert snapshots.find(keys[-1]) is not None
     clock.move(SNAPSHOT_SECONDS)
     assert snapshots.find(keys[-1]) is None
+
+
+def stored(revision, megabytes):
+    return SimpleNamespace(revision=revision, encoded=range(megabytes << 20))
+
+
+def test_snapshots_of_a_rewritten_object_are_bounded_in_bytes():
+    snapshots = Snapshots(FakeClock())
+    keys = [("core/pods/", "", "", "", revision) for revision in range(1, 101)]
+    for key in keys:
+        snapshots.keep(key, [stored(key[-1], 1)])
+    assert [key for key in keys if snapshots.find(key)] == keys[-63:]
+
+
+def test_objects_that_snapshots_share_do_not_count():
+    snapshots = Snapshots(FakeClock())
+    unchanged = stored(1, 500)
+    keys = [("core/pods/", "", "", "", revision) for revision in range(1, 11)]
+    for key in keys:
+        snapshots.keep(key, [unchanged, stored(key[-1], 1)])
+    assert all(map(snapshots.find, keys))
 
 
 def test_claims():

@@ -1,9 +1,9 @@
 """Finds the devices that a demand's CEL selectors match, under a cost limit."""
 
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
+from windlass.caches import bounded_cache
 from windlass_devices.allocation.availability import NOTHING, Availability
 from windlass_devices.allocation.capacity import consumed_capacity
 from windlass_devices.allocation.demands import Demand
@@ -62,7 +62,7 @@ def quoted(text: str) -> str:
     return line if len(line) <= MAX_QUOTED_LENGTH else f"{line[:MAX_QUOTED_LENGTH]}..."
 
 
-@lru_cache(maxsize=256)
+@bounded_cache(256, max_bytes=32 << 20, expansion=200, is_transient=False)
 def _compiled(expression: str) -> "DeviceSelector":
     from windlass_kinds.cel.devices import DeviceSelector  # noqa: PLC0415 - importing CEL takes 50 ms
 

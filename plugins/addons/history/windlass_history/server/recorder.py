@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from functools import partial
 
+import orjson
+
 from windlass import KindDefinition, ObjView, UnavailableError
 from windlass.apis.resources import PODS
 from windlass.logs import get_logger
@@ -17,7 +19,8 @@ from windlass_history.server.tables import Entry, Kind, Tables
 FILE = "history/records.db"
 FINAL = 1e12
 """The version of a finished pod's record. One that is removed while it runs has the time, since that write may fail."""
-MAX_QUEUED = 10_000
+MAX_QUEUED_BYTES = 16 << 20
+"""As JSON. While the database fails, the oldest entries beyond this are dropped."""
 BATCH_SECONDS = 0.2
 RETRY_SECONDS = 10.0
 MAX_WAIT_SECONDS = 2.0
@@ -53,7 +56,9 @@ class Recorder:
         self.changed = asyncio.Event()
         """Set when there is something for other servers to copy."""
         self._server = server
-        self._queue: deque[Entry] = deque(maxlen=MAX_QUEUED)
+        self._queue: deque[tuple[Entry, int]] = deque()
+        """The entries with their sizes."""
+        self._queued_bytes = 0
         self._is_queued = asyncio.Event()
         self._flushing = asyncio.Lock()
         self._is_failing = False
@@ -100,13 +105,21 @@ class Recorder:
                     await self.flush()
 
     def _enqueue(self, entry: Entry) -> None:
-        self._queue.append(entry)
+        size = len(orjson.dumps(entry.data))
+        self._queue.append((entry, size))
+        self._queued_bytes += size
+        while self._queued_bytes > MAX_QUEUED_BYTES:
+            self._drop_oldest()
         self._is_queued.set()
+
+    def _drop_oldest(self) -> None:
+        _, size = self._queue.popleft()
+        self._queued_bytes -= size
 
     async def flush(self) -> None:
         """Store what is queued. Callers that wait meanwhile share the next transaction. Raises UnavailableError."""
         async with self._flushing:
-            batch = list(self._queue)
+            batch = [entry for entry, _ in self._queue]
             if not batch:
                 return
             try:
@@ -116,8 +129,8 @@ class Recorder:
                 raise
             self._is_failing = False
             for entry in batch:
-                if self._queue and self._queue[0] is entry:  # otherwise the queue has overflowed
-                    self._queue.popleft()
+                if self._queue and self._queue[0][0] is entry:  # otherwise the queue has overflowed
+                    self._drop_oldest()
             self.changed.set()
 
     async def run(self) -> None:

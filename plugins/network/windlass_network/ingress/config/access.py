@@ -4,8 +4,8 @@ With a password, the backend does not get the header `Authorization`.
 """
 
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
 
+from windlass.caches import bounded_cache
 from windlass_network.ingress.challenges import TOKEN_PATH
 from windlass_network.ingress.config.headers import request_headers
 from windlass_network.ingress.config.layout import AS_WORKER, password_file
@@ -54,7 +54,7 @@ def _range_variables(locations: Sequence[Location]) -> Iterator[str]:
         yield from block(f"geo {_is_in(ranges)}", (f"{cidr} 1;" for cidr in ranges.split()))
 
 
-@lru_cache(maxsize=16)  # the locations that share a long list follow each other
+@bounded_cache(16)  # the locations that share a long list follow each other
 def _is_in(ranges: str) -> str:
     """Return the variable that is 1 for a client in one of the ranges, and otherwise empty."""
     return f"$in_{digest(ranges)}"

@@ -18,7 +18,7 @@ from windlass.errors import ConfigError, UnauthorizedError, UnavailableError
 from windlass.plugin.interfaces.authn import Attributes, Credentials, UserInfo
 from windlass.testing.clock import FakeClock
 from windlass_auth.authorizers.node_authorizer import NodeAuthorizer
-from windlass_auth.service_accounts.authenticator import MAX_CACHED, ServiceAccountAuthenticator
+from windlass_auth.service_accounts.authenticator import CACHED_BYTES, ServiceAccountAuthenticator
 from windlass_auth.service_accounts.tokens import ServiceAccountTokens
 
 NOW = datetime(2026, 1, 2, tzinfo=UTC)
@@ -214,9 +214,10 @@ def test_before_the_caches_are_filled_it_is_503_and_not_401(box):
 
 
 def test_the_token_cache_is_bounded(box):
-    box.authenticator._verified.update({bytes([i % 256, i // 256]): {} for i in range(MAX_CACHED)})
+    box.authenticator._verified.put(b"others", ({}, ""), CACHED_BYTES - 1000)
     box.user(box.token())
-    assert len(box.authenticator._verified) == MAX_CACHED
+    assert len(box.authenticator._verified) == 1
+    assert b"others" not in box.authenticator._verified
 
 
 def test_keys_are_created_once_with_private_mode_and_reloaded(tmp_path):

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from functools import lru_cache
 from ipaddress import ip_address as ip_address_of
 from ipaddress import ip_network
 from typing import Any
@@ -18,7 +17,7 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTS
-from windlass.caches import transient
+from windlass.caches import bounded_cache
 from windlass.errors import FieldError
 from windlass_kinds.address_warnings import address_warnings
 
@@ -37,8 +36,7 @@ def endpoint_ip(value: str, path: str) -> Sequence[FieldError]:
     return [invalid(path, value, problem)] if problem else ()
 
 
-@transient
-@lru_cache(maxsize=KNOWN_ADDRESSES)
+@bounded_cache(KNOWN_ADDRESSES)
 def _special_range_problem(value: str) -> str:
     """Return why an address is rejected, or ''.
 

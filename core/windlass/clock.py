@@ -5,10 +5,10 @@ Use a `Clock` instead of the system's time, so that tests can control it.
 
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from functools import lru_cache
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 MAX_SKEW_SECONDS = 60
 """Correct clocks differ by less than this."""
@@ -101,11 +101,39 @@ def wall_age(now: datetime) -> Age:
     return lambda timestamp: (now - parse_rfc3339(timestamp)).total_seconds()
 
 
+class Gap(NamedTuple):
+    """A day or more in which Windlass did not run, or which the clock has skipped, in Unix time. Nothing ages in it."""
+
+    start: float
+    end: float
+
+
+def gaps_of(clock: Clock) -> Sequence[Gap]:
+    """Return a clock's gaps, the oldest first. The API server's, the manager's and the agent's know theirs."""
+    find = getattr(clock, "gaps", None)
+    return find() if find else ()
+
+
+def seconds_in_gaps(gaps: Sequence[Gap], since: float) -> float:
+    """Return how much of the time since a Unix time does not count."""
+    return sum(max(0.0, gap.end - max(gap.start, since)) for gap in gaps)
+
+
+def expiry_time(clock: Clock, seconds: float) -> datetime:
+    """Return the time before which a stored time is more than that many seconds old, without the gaps."""
+    limit = clock.now().timestamp() - seconds
+    for gap in reversed(gaps_of(clock)):
+        if limit < gap.end:
+            limit -= gap.end - gap.start
+    return datetime.fromtimestamp(max(limit, 0.0), UTC)
+
+
 class Ages:
     """Measures the ages of stored timestamps, so that a jump of the clock neither ends a wait nor prolongs it.
 
     A timestamp is compared with the wall clock when it is first seen, and one from the future starts at 0. From then on
     it ages with the monotonic clock. While both agree within `MAX_SKEW_SECONDS`, the result is the wall clock's.
+    A `Gap` does not count, so neither does a start with a clock that is weeks ahead.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -117,12 +145,14 @@ class Ages:
 
         Only the timestamps that it is given are remembered for the next.
         """
-        by_wall = wall_age(self._clock.now())
+        now = self._clock.now()
+        gaps = gaps_of(self._clock)
         monotonic = self._clock.monotonic()
         known = self._starts.pop(key, {})
 
         def age(timestamp: str) -> float:
-            claimed = by_wall(timestamp)
+            moment = parse_rfc3339(timestamp)
+            claimed = (now - moment).total_seconds() - seconds_in_gaps(gaps, moment.timestamp())
             start = known.get(timestamp, monotonic - max(claimed, 0.0))
             self._starts.setdefault(key, {})[timestamp] = start
             measured = monotonic - start

@@ -14,7 +14,7 @@ from windlass import ConfigError, PluginError
 from windlass.aio import first, heartbeat, stop_signal
 from windlass.client import Client, load_kubeconfig
 from windlass.client.failover import Failover
-from windlass.clock import SystemClock
+from windlass.clock_record import RecordedClock
 from windlass.config import load_config
 from windlass.gc_tuning import release_memory_periodically, use_one_heap
 from windlass.logs import get_logger
@@ -478,9 +478,8 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         if config.tls_cert and config.tls_key and config.client_ca
         else None,
     )
-    return HostAgent(
-        settings, client=client, runtime=runtime, runtime_name=runtime_name, network=network, clock=SystemClock()
-    )
+    clock = RecordedClock(config.data_dir)
+    return HostAgent(settings, client=client, runtime=runtime, runtime_name=runtime_name, network=network, clock=clock)
 
 
 async def run_until_signal(config: AgentConfig) -> None:
@@ -499,7 +498,7 @@ async def run_until_signal(config: AgentConfig) -> None:
     stop = stop_signal()
     startup = plugins.start(PROCESS, lambda: client)
     try:
-        clock = SystemClock()
+        clock = RecordedClock(config.data_dir)
         with watched_loop(plugins):
             await first(
                 agent.run(lambda: write_in_use(config.data_dir, plugins.built, plugins.config)),
@@ -513,6 +512,7 @@ async def run_until_signal(config: AgentConfig) -> None:
                     client, lambda: agent.registered, clock, agent.pods.remove_all, own_claim(config.data_dir)
                 ),
                 publish_node_report(plugins, lambda: agent.registered, client, clock),
+                clock.run(),
                 startup.run(),
                 heartbeat(),
                 stop.wait(),

@@ -13,7 +13,7 @@ from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import GRACE_SECONDS, START_FAILED, ServerOptions, report_failure
 from windlass.boundary.threads import SeparatingExecutor
-from windlass.clock import SystemClock
+from windlass.clock_record import RecordedClock
 from windlass.config import load_config
 from windlass.gc_tuning import calm_collector, importing_for_life
 from windlass.logs import configure_logging
@@ -43,7 +43,8 @@ def build_server(options: ServerOptions) -> Any:
     with importing_for_life():
         plugins.load()
         plugins.check()
-        app = compose(options, plugins, SystemClock(), on_startup=tune_collector, on_unusable=_exit_with)
+        clock = RecordedClock(options.data_dir)
+        app = compose(options, plugins, clock, on_startup=tune_collector, on_unusable=_exit_with)
     plugins.check_required()
     return app
 
@@ -53,9 +54,10 @@ async def run_server(
 ) -> None:
     """Serve, renew this machine's certificates, and use the server's own for new connections once it changes."""
     asyncio.get_running_loop().set_default_executor(SeparatingExecutor())
-    renewal = CertificateRenewal(options.data_dir, options.limits.certificate_seconds, SystemClock())
+    clock = RecordedClock(options.data_dir)
+    renewal = CertificateRenewal(options.data_dir, options.limits.certificate_seconds, clock)
     keeper = _leave_keeper(server, sockets, options.keeper)
-    background = (server.end_distrusted(), renewal.run(), keeper, _beat_regularly(beat))
+    background = (server.end_distrusted(), renewal.run(), clock.run(), keeper, _beat_regularly(beat))
     tasks = [asyncio.create_task(work) for work in background]
     try:
         await server.serve(sockets=sockets)

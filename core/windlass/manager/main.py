@@ -22,6 +22,7 @@ from windlass.client.election import ElectionTiming
 from windlass.client.failover import Failover
 from windlass.client.kubeconfig import cluster_authority, load_kubeconfig
 from windlass.clock import Clock, SystemClock
+from windlass.clock_record import RecordedClock
 from windlass.config import PluginsConfig, load_config
 from windlass.controllers import WITHOUT
 from windlass.errors import ConfigError
@@ -118,6 +119,12 @@ def warn_about_missing_controllers(plugins: PluginManager) -> None:
             log.warning("essential_controller_off", controller=name, hint=hint)
 
 
+def _machine_clock() -> Clock:
+    """Return a clock with the gaps that this machine's API server records."""
+    data_dir = os.environ.get("WINDLASS_DATA_DIR")
+    return RecordedClock(Path(data_dir)) if data_dir else SystemClock()
+
+
 def _plugins_config(options: ManagerOptions) -> PluginsConfig:
     """Read the configuration file; `--cluster-cidr` overrides the controllers' `cluster_cidrs`."""
     config = load_config(options.config).plugins
@@ -175,7 +182,7 @@ async def run_until_signal(options: ManagerOptions) -> None:
     plugins = PluginManager(_plugins_config(options))
     with seldom_collecting():
         plugins.load()
-        manager = build_manager(options, client, plugins)
+        manager = build_manager(options, client, plugins, _machine_clock())
     warn_about_missing_controllers(plugins)
     if options.identity_file is not None:
         manager.elector.succeed(take_over(options.identity_file, manager.elector.identity))

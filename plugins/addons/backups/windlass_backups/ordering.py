@@ -5,17 +5,17 @@ the time in seconds, or one more than the claim's highest number if that is more
 the point in time, which replaces it in the backups of release 0.3.0.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 
 from windlass import ObjView
-from windlass.clock import parse_rfc3339
+from windlass.clock import Gap, parse_rfc3339, seconds_in_gaps
 from windlass_backups.names import is_stored
 
 
-def distance(moment: datetime, now: datetime) -> timedelta:
+def distance(moment: datetime, now: datetime, gaps: Sequence[Gap] = ()) -> timedelta:
     """Return how long ago a stored time was. One in the future counts the same, so that no timeout waits for it."""
-    return abs(now - moment)
+    return abs(now - moment) - timedelta(seconds=seconds_in_gaps(gaps, moment.timestamp()))
 
 
 def time_of(backup: ObjView) -> datetime:

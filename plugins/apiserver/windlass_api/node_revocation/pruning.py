@@ -1,14 +1,13 @@
 """Deletes the records of deleted Nodes once their certificates have expired; see `windlass.auth.revocation`."""
 
 from contextlib import suppress
-from datetime import timedelta
 
 import orjson
 
 from windlass.apiserver.context import Server
 from windlass.auth.revocation import ISSUE_TIME, PREFIX
 from windlass.certificates import LIFETIME_SECONDS
-from windlass.clock import parse_rfc3339
+from windlass.clock import expiry_time, parse_rfc3339
 from windlass.errors import RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.registry.backend import Backend
 
@@ -20,7 +19,7 @@ class NodeRevocation:
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
-        self._previous_time = backend.clock.now()
+        self._previous_limit = expiry_time(backend.clock, LIFETIME_SECONDS)
 
     async def run(self) -> None:
         """Prune the records once a day, until cancelled."""
@@ -35,9 +34,9 @@ class NodeRevocation:
         Waiting for two rounds ensures that a brief clock error restores no access.
         """
         store = self._backend.store
-        now = self._backend.clock.now()
-        expired_before = min(now, self._previous_time) - timedelta(seconds=LIFETIME_SECONDS)
-        self._previous_time = now
+        limit = expiry_time(self._backend.clock, LIFETIME_SECONDS)
+        expired_before = min(limit, self._previous_limit)
+        self._previous_limit = limit
         for stored in (await store.list(PREFIX)).items:
             record = orjson.loads(stored.value)
             if parse_rfc3339(max(record["deletionTime"], record.get(ISSUE_TIME, ""))) < expired_before:

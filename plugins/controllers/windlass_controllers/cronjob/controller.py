@@ -8,6 +8,7 @@ from windlass.aio import clock_jump
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CRONJOBS, JOBS
 from windlass.client import own_key, split_key
+from windlass.clock import gaps_of
 from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.objects import get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -58,7 +59,7 @@ class CronJobController(KeyedController):
             return None
         owned = self._jobs.by_index(CONTROLLER_INDEX, cron_job["metadata"]["uid"])
         try:
-            plan = plan_cron(cron_job, owned, self._clock.now())
+            plan = plan_cron(cron_job, owned, self._clock.now(), gaps_of(self._clock))
         except ScheduleError as error:
             self._recorder.event(cron_job, "Warning", "UnparseableSchedule", f"unparseable schedule: {error}")
             return None  # only an update can fix the schedule, and that enqueues the key

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from windlass import Obj
-from windlass.clock import MAX_SKEW_SECONDS, chronological, is_future, parse_rfc3339, rfc3339
+from windlass.clock import MAX_SKEW_SECONDS, Gap, chronological, is_future, parse_rfc3339, rfc3339
 from windlass.objects import (
     annotations_of,
     get_controller_of,
@@ -88,7 +88,7 @@ def _newest(schedule: Schedule, now: datetime) -> datetime | None:
     return None
 
 
-def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -> CronPlan:
+def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime, gaps: Sequence[Gap] = ()) -> CronPlan:
     """Return the plan for a CronJob and the Jobs that it owns. Raises ScheduleError."""
     spec = cron_job["spec"]
     status = cron_job.get("status") or {}
@@ -96,7 +96,7 @@ def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -
     listed = {a.get("uid"): a.get("name") for a in status.get("active") or ()}
     running = [j for j in owned if not finished_as(j) and (j["metadata"]["uid"] in listed or is_scheduled(cron_job, j))]
     plan = CronPlan(status=_status(status, owned, running, now), events=_job_events(owned, running, listed))
-    plan.delete = _expired(spec, owned, now)
+    plan.delete = _expired(cron_job, owned, now, gaps)
     if spec.get("suspend") or is_being_deleted(cron_job):
         return plan
     schedule = Schedule(spec["schedule"], spec.get("timeZone") or "")
@@ -116,11 +116,18 @@ def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -
         message = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
         plan.events.append(("Warning", "TooManyMissedTimes", message))
     if due is not None:
-        _start_job(plan, cron_job, running, due)
+        _start_job(plan, cron_job, running, due, gaps)
     return plan
 
 
-def _start_job(plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Obj], due: datetime) -> None:
+def _is_in_gap(due: datetime, gaps: Sequence[Gap]) -> bool:
+    """Return whether a run may only be due because the clock is wrong. It starts, but deletes no other Job."""
+    return any(gap.start < due.timestamp() <= gap.end for gap in gaps)
+
+
+def _start_job(
+    plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Obj], due: datetime, gaps: Sequence[Gap]
+) -> None:
     policy = cron_job["spec"].get("concurrencyPolicy") or "Allow"
     name = job_name(cron_job, due)
     if any(j["metadata"]["name"] == name for j in running):
@@ -128,6 +135,10 @@ def _start_job(plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Ob
         return
     if policy == "Forbid" and running:
         message = "Not starting job because prior execution is running and concurrency policy is Forbid"
+        plan.events.append(("Normal", "JobAlreadyActive", message))
+        return
+    if policy == "Replace" and running and _is_in_gap(due, gaps):
+        message = "Not replacing the running job for a time that the clock has skipped"
         plan.events.append(("Normal", "JobAlreadyActive", message))
         return
     if policy == "Replace":
@@ -181,13 +192,17 @@ def reference(job: Mapping[str, Any]) -> Obj:
     }
 
 
-def _expired(spec: Mapping[str, Any], owned: Sequence[Obj], now: datetime) -> list[Obj]:
+def _expired(cron_job: Mapping[str, Any], owned: Sequence[Obj], now: datetime, gaps: Sequence[Gap]) -> list[Obj]:
     """Return the finished Jobs beyond the history limits, the oldest first."""
     found: list[Obj] = []
     for kind, key, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):
-        limit = spec.get(key)
+        limit = cron_job["spec"].get(key)
         finished = [j for j in owned if finished_as(j) == kind and not is_being_deleted(j)]
         finished.sort(key=lambda j: chronological((j.get("status") or {}).get("startTime") or "", now))
         keep = default if limit is None else int(limit)
+        if keep and finished and is_scheduled(cron_job, finished[-1]):
+            due = parse_rfc3339(annotations_of(finished[-1])[SCHEDULED])
+            if _is_in_gap(due, gaps):
+                keep += 1
         found += finished[: max(0, len(finished) - keep)]
     return found

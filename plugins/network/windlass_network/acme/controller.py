@@ -10,6 +10,7 @@ from windlass import ApiError, NotFoundError, Obj, ObjView
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CONFIGMAPS, INGRESSCLASSES, INGRESSES, SECRETS
 from windlass.client import KeyedLoop, own_key, split_key
+from windlass.clock import gaps_of, seconds_in_gaps
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_network.acme.authority import SolverError, UndecidedError
 from windlass_network.acme.history import LABEL, NAMESPACE, from_config_map
@@ -218,7 +219,9 @@ class AcmeController:
         stored = self._histories.get(namespace, name)
         if stored is None:
             return None
-        seconds = (from_config_map(stored).keep_until - self._clock.now()).total_seconds()
+        history = from_config_map(stored)
+        skipped = seconds_in_gaps(gaps_of(self._clock), history.last_attempt.timestamp())
+        seconds = (history.keep_until - self._clock.now()).total_seconds() + skipped
         if seconds > 0:
             return seconds
         with suppress(NotFoundError):

@@ -10,7 +10,7 @@ from datetime import timedelta
 from windlass import Obj
 from windlass.apis.resources import PODS
 from windlass.client import split_key
-from windlass.clock import parse_rfc3339
+from windlass.clock import gaps_of, parse_rfc3339
 from windlass.objects import annotations_of, from_bytes, int_value, is_being_deleted, labels_of
 from windlass_backups.controllers import placement, snapshots, temporaries
 from windlass_backups.controllers.catalog import had_concurrent_writer
@@ -206,7 +206,9 @@ class Backups(TaskLoop):
         try:
             await prepare(backup, *self._source(backup))
         except NotYetError as obstacle:
-            if distance(parse_rfc3339(status["startTime"]), self.cluster.clock.now()) < PREPARATION[status["method"]]:
+            clock = self.cluster.clock
+            waited = distance(parse_rfc3339(status["startTime"]), clock.now(), gaps_of(clock))
+            if waited < PREPARATION[status["method"]]:
                 raise
             raise FailedError("Timeout", f"gave up while {obstacle}") from obstacle
 

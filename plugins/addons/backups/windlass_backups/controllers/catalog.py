@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from windlass import Obj, ObjView
+from windlass.clock import Gap
 from windlass.objects import annotations_of
 from windlass_backups.controllers.retention import has_expired, kept_ids, snapshot_id
 from windlass_backups.names import FINISHED, IMPORTED, OTHER_WRITER, is_stored, phase_of
@@ -34,6 +35,7 @@ class Observed:
     has_claim: Callable[[str, str], bool]
     now: datetime
     steady_now: datetime | None
+    gaps: Sequence[Gap] = ()
 
 
 @dataclass(slots=True)
@@ -119,7 +121,7 @@ def _apply_retention(
     retention = observed.repository["spec"]["retention"]
     for (namespace_uid, claim_name, _), backups in series.items():
         is_deleted = not observed.has_claim(owners.get(namespace_uid, ""), claim_name)
-        is_expired = is_deleted and has_expired(backups, retention, observed.steady_now)
+        is_expired = is_deleted and has_expired(backups, retention, observed.steady_now, observed.gaps)
         ids = set() if is_expired else kept_ids(backups, retention, observed.now)
         for backup in backups:
             if snapshot_id(backup) in ids or snapshot_id(backup) in observed.pinned:

@@ -11,7 +11,7 @@ from datetime import timedelta
 from windlass import AlreadyExistsError, NotFoundError, Obj
 from windlass.aio import each, offload
 from windlass.client import WorkQueue, reconcile_loop
-from windlass.clock import parse_rfc3339
+from windlass.clock import gaps_of, parse_rfc3339
 from windlass.errors import ForbiddenError, InvalidError
 from windlass.logs import get_logger
 from windlass.objects import find_condition
@@ -159,6 +159,7 @@ class Repositories:
             has_claim=lambda namespace, name: (namespace, name) in claims,
             now=cluster.clock.now(),
             steady_now=cluster.steady_now(),
+            gaps=gaps_of(cluster.clock),
         )
         return await offload(plan_catalog, observed)
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, timedelta
 
 from windlass import Obj, ObjView
-from windlass.clock import is_future
+from windlass.clock import Gap, is_future, seconds_in_gaps
 from windlass.objects import labels_of
 from windlass_backups.names import SCHEDULED, is_incomplete
 from windlass_backups.ordering import order_of, time_of
@@ -18,10 +18,16 @@ def snapshot_id(backup: ObjView) -> str:
     return str(backup["status"]["snapshotID"])
 
 
-def has_expired(backups: Sequence[Obj], retention: ObjView, steady_now: datetime | None) -> bool:
+def has_expired(
+    backups: Sequence[Obj], retention: ObjView, steady_now: datetime | None, gaps: Sequence[Gap] = ()
+) -> bool:
     """Return whether the backups of a claim that no longer exists are all removed."""
     days = retention.get("deletedClaimDays")
-    return bool(days and steady_now and max(map(time_of, backups)) < steady_now - timedelta(days=days))
+    if not (days and steady_now):
+        return False
+    newest = max(map(time_of, backups))
+    skipped = seconds_in_gaps(gaps, newest.timestamp())
+    return newest < steady_now - timedelta(days=days, seconds=skipped)
 
 
 def kept_ids(backups: Sequence[Obj], retention: ObjView, now: datetime) -> set[str]:

@@ -14,6 +14,7 @@ from windlass.apis.resources import (
     STORAGECLASSES,
 )
 from windlass.client import KeyedLoop
+from windlass.clock import gaps_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_backups.lookups import by_name, find, items
 from windlass_backups.moves.groups import Inventory
@@ -106,7 +107,7 @@ class MoveController:
         backups = by_name(self._backups.list(namespace))
         restores = by_name(self._restores.list(namespace))
         typed = {"apiVersion": MOVES.api_version, "kind": "VolumeMove", **move}
-        return View(typed, moves, inventory, backups, restores, self._clock.now())
+        return View(typed, moves, inventory, backups, restores, self._clock.now(), gaps_of(self._clock))
 
     async def _write_all(self, plan: Plan) -> None:
         with suppress(ConflictError, AlreadyExistsError):  # the next step is planned from the new state

@@ -7,7 +7,7 @@ from typing import Any, Literal, NamedTuple
 
 from windlass import Obj, ObjView, Resource
 from windlass.apis.resources import PODS
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import Gap, parse_rfc3339, rfc3339
 from windlass.objects import is_being_deleted
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, volumes_of
@@ -42,6 +42,7 @@ class View:
     backups: Mapping[str, Obj]
     restores: Mapping[str, Obj]
     now: datetime
+    gaps: Sequence[Gap] = ()
 
     @property
     def claim_names(self) -> list[str]:
@@ -56,7 +57,7 @@ class View:
     @property
     def phase_seconds(self) -> float:
         """How long the move has been in its phase."""
-        return distance(parse_rfc3339(self.move["status"]["phaseTime"]), self.now).total_seconds()
+        return distance(parse_rfc3339(self.move["status"]["phaseTime"]), self.now, self.gaps).total_seconds()
 
     def set_status(self, **fields: Any) -> Plan:
         """Change fields of the status."""

@@ -40,7 +40,7 @@ def wait_for_pods(view: View, pods: Sequence[Obj]) -> Plan | None:
     killed_at = max(parse_rfc3339(pod["metadata"]["deletionTimestamp"]) for pod in pods)
     if killed_at > view.now:
         return None
-    return wait_for_uploads(view, distance(killed_at, view.now).total_seconds())
+    return wait_for_uploads(view, distance(killed_at, view.now, view.gaps).total_seconds())
 
 
 def wait_for_uploads(view: View, waited_seconds: float) -> Plan | None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from windlass.clock import Clock
+from windlass.clock import Clock, gaps_of, seconds_in_gaps
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_history.node.database import PAGE_BYTES, Database
 from windlass_history.node.entries import newest_stamp
@@ -194,8 +194,8 @@ class Archive:
     def _elapsed(self, db: sqlite3.Connection) -> float:
         """Return the archive's own time in seconds, by which chunks age.
 
-        It follows the monotonic clock. The wall clock only adds the time for which the node was off, and at most a
-        quarter of the maximum age at once. So a wrong clock neither erases everything nor keeps anything for ever.
+        It follows the monotonic clock. The wall clock only adds the time for which the node was off, without the gaps,
+        and at most a quarter of the maximum age at once. So a wrong clock neither erases logs nor keeps them for ever.
         """
         wall = self._clock.now().timestamp()
         monotonic = self._clock.monotonic()
@@ -206,7 +206,8 @@ class Archive:
             last = _ClockReading(saved["elapsed"], saved["wall"], monotonic)
         else:
             last = _ClockReading(0.0, wall, monotonic)
-        by_wall = min(wall - last.wall, self._max_age / 4)
+        skipped = seconds_in_gaps(gaps_of(self._clock), last.wall)
+        by_wall = min(wall - last.wall - skipped, self._max_age / 4)
         by_monotonic = monotonic - last.monotonic
         elapsed = last.elapsed + max(by_wall, by_monotonic)
         self._reading = _ClockReading(elapsed, wall, monotonic)

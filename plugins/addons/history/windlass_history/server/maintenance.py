@@ -1,7 +1,7 @@
 """The server's background work: it stores, copies and expires entries."""
 
 from windlass.aio import every
-from windlass.clock import housekeeping
+from windlass.clock import expiry_time, housekeeping
 from windlass.plugin.apiserver import ServerContext
 from windlass_history.server import origins
 from windlass_history.server.recorder import Recorder
@@ -11,7 +11,7 @@ from windlass_history.server.tables import Kind, Tables
 HOUR = 3600
 DAY = 86400
 MAX_EXPIRED_SECONDS = 6 * HOUR
-"""How much of the history one hourly sweep removes at most, so that a clock that jumps ahead cannot erase it."""
+"""How much of the history one hourly sweep removes at most, for a wrong clock that left no `windlass.clock.Gap`."""
 
 
 class Maintenance:
@@ -37,7 +37,7 @@ class Maintenance:
         database = self._recorder.database
         oldest = await database.run(Tables.oldest_time)
         if oldest is not None:
-            limit = self._server.clock.now().timestamp() - self._server.config["max_record_days"] * DAY
+            limit = expiry_time(self._server.clock, self._server.config["max_record_days"] * DAY).timestamp()
             while await database.run(Tables.expire, min(limit, oldest + MAX_EXPIRED_SECONDS)):
                 pass
         unused = origins.unused(await database.run(Tables.of_kind, Kind.ORIGIN), self._server.reader)

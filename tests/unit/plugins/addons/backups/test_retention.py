@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from windlass.clock import rfc3339
+from windlass.clock import Gap, rfc3339
 from windlass_backups.controllers.cluster import Cluster
 from windlass_backups.controllers.retention import has_expired, kept_ids
 from windlass_backups.controllers.schedules import backup_name
@@ -59,6 +59,13 @@ def test_backups_of_a_deleted_claim_expire_only_on_request():
     assert not has_expired(backups, {"deletedClaimDays": 1}, None)
     assert not has_expired([backup(0), *backups], {"deletedClaimDays": 1}, NOW)
     assert has_expired(backups, {"deletedClaimDays": 1}, NOW)
+
+
+def test_backups_of_a_deleted_claim_do_not_age_in_a_gap_of_the_clock():
+    later = NOW + timedelta(days=15)
+    gaps = [Gap(NOW.timestamp(), later.timestamp())]
+    assert not has_expired([backup(2 * 24 * 60)], {"deletedClaimDays": 3}, later, gaps)
+    assert has_expired([backup(4 * 24 * 60)], {"deletedClaimDays": 3}, later, gaps)
 
 
 def test_the_last_backup_stays_although_a_slow_clock_has_dated_it():

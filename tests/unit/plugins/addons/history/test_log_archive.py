@@ -10,6 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from windlass.clock_record import RecordedClock
 from windlass.errors import NotFoundError
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass.testing.clock import FakeClock
@@ -262,6 +263,23 @@ def test_logs_expire_whatever_the_wall_clock_does(box):
     box.archive.trim()
     assert box.read() == "new\n"
     assert box.missing() == ["lines up to 2030-01-01T00:00:00.000000000Z were removed after max_log_days"]
+
+
+def test_a_start_with_a_clock_that_is_ahead_does_not_age_logs(box):
+    base = box.clock
+    box.clock = RecordedClock(box.root, base)
+    box.restart()
+    box.add(entry("old"))
+    base.move(29 * DAY)
+    box.archive.trim()
+    base.jump(15 * DAY)
+    box.restart()
+    box.archive.trim()
+    assert box.read() == "old\n"
+    box.add(entry("new", 1))
+    base.move(2 * DAY)
+    box.archive.trim()
+    assert box.read() == "new\n"
 
 
 def test_erased_logs_leave_no_trace_and_are_not_copied_again(box):

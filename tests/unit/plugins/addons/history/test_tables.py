@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from windlass import UnavailableError
+from windlass.clock_record import RecordedClock
 from windlass.testing.clock import FakeClock
 from windlass_history.reports import as_csv
 from windlass_history.server.database import Database
@@ -95,6 +96,19 @@ async def test_old_records_expire_but_a_clock_that_jumps_ahead_removes_little(da
     server.clock = FakeClock(datetime.fromtimestamp(4000 * DAY, UTC))
     await Maintenance(server).sweep()
     assert await times(database) == [3 * DAY, 2 * DAY]
+
+
+async def test_records_do_not_age_in_a_gap_of_the_clock(database, tmp_path):
+    base = FakeClock(datetime.fromtimestamp(9 * DAY, UTC))
+    recorder = SimpleNamespace(database=database)
+    clock = RecordedClock(tmp_path, base)
+    server = SimpleNamespace(clock=clock, config={"max_record_days": 10}, reader=None, shared=lambda _build: recorder)
+    await database.run(Tables.put, [record("shop", 0, 0)])
+    base.jump(15 * DAY)
+    for expected in ([0], []):
+        await Maintenance(server).sweep()
+        assert await times(database) == expected
+        base.move(2 * DAY)
 
 
 async def test_a_newer_format_is_left_alone(database):

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from windlass.clock import parse_rfc3339, rfc3339, wall_age
+from windlass.clock import Gap, parse_rfc3339, rfc3339, wall_age
 from windlass.objects.schedules import Schedule, ScheduleError, time_zone
 from windlass_controllers.cronjob.plan import SCHEDULED, job_name, last_due, plan_cron
 from windlass_controllers.ttlafterfinished.controller import seconds_left
@@ -103,6 +103,24 @@ def test_concurrency(policy, creates, deletes, told):
     assert [j["metadata"]["name"] for j in plan.delete] == deletes
     assert [reason for _, reason, _ in plan.events] == told
     assert ("lastScheduleTime" in plan.status) == creates
+
+
+def gap_until(moment):
+    return [Gap((moment - timedelta(days=15)).timestamp(), moment.timestamp())]
+
+
+@pytest.mark.parametrize(("gap_ends", "deleted"), [(NOW, []), (NOW - timedelta(hours=1), ["old"])])
+def test_a_run_for_a_skipped_time_deletes_no_other_job(gap_ends, deleted):
+    gaps = gap_until(gap_ends)
+    replacing = cron(concurrencyPolicy="Replace", status={"active": [{"name": "old", "uid": "old"}]})
+    plan = plan_cron(replacing, [job("old")], NOW, gaps)
+    assert ([one["metadata"]["name"] for one in plan.delete], bool(plan.create)) == (deleted, bool(deleted))
+
+    made_up = plan_cron(cron(concurrencyPolicy="Replace"), [], NOW, gaps).create
+    made_up["metadata"]["uid"] = "new"
+    made_up["status"] = job("new", "Complete", started=rfc3339(NOW))["status"]
+    plan = plan_cron(cron(successfulJobsHistoryLimit=1), [job("old", "Complete"), made_up], NOW, gaps)
+    assert [one["metadata"]["name"] for one in plan.delete] == deleted
 
 
 def run_for(minutes, **spec):

@@ -4,13 +4,14 @@ from collections import defaultdict
 
 from windlass import AdmissionRequest, ForbiddenError, Obj, ObjectReader, ObjView
 from windlass.aio import on_loop
-from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
+from windlass.apis.resources import JOBS, NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
 from windlass_run import fallback, names, placement
 from windlass_run.names import DIRECTORY, INDEX, LABEL, VOLUME, WAITS
-from windlass_run.retention import is_unfetched
+from windlass_run.retention import is_unfetched, would_expire_unfetched
 
 CLAIMS = PERSISTENTVOLUMECLAIMS.qualified
+MANAGER_USER = "system:kube-controller-manager"
 
 
 class _ClaimNames:
@@ -97,12 +98,24 @@ class RunOutput:
         return max(used or earlier, key=lambda claim: claim["metadata"]["creationTimestamp"], default=None)
 
     def validate(self, request: AdmissionRequest) -> None:
-        """Warn the user who deletes a run that has not been fetched."""
+        """Warn the user who deletes a run that has not been fetched, and keep its former TTL from doing so."""
         job = request.old
-        if request.obj is None and job and is_unfetched(job) and (job.get("status") or {}).get("startTime"):
+        if request.obj is not None or not job:
+            return
+        if _is_early_expiry(request, job):
+            raise ForbiddenError(f"the run {job['metadata']['name']} stays until its files are fetched")
+        if is_unfetched(job) and (job.get("status") or {}).get("startTime"):
             request.warnings.append(
                 f"the files of the run {job['metadata']['name']} were not fetched, and are deleted with it"
             )
+
+
+def _is_early_expiry(request: AdmissionRequest, job: Obj) -> bool:
+    """Return whether the TTL controller was faster than `ExpiryController`, as it can be at the start of an upgrade."""
+    if request.user.name != MANAGER_USER or not would_expire_unfetched(job) or is_being_deleted(job):
+        return False
+    namespace = request.reader.get(NAMESPACES.qualified, "", request.namespace)
+    return namespace is not None and not is_being_deleted(namespace) and not job["metadata"].get("ownerReferences")
 
 
 def _belongs_to(claim: ObjView, job: ObjView) -> bool:

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
-from windlass_run import names
-from windlass_run.manifests import KEEP_OUTPUT_SECONDS, MAX_RESTARTS, SCRATCH, shared_claims
+from windlass_run import names, retention
+from windlass_run.manifests import MAX_RESTARTS, SCRATCH, shared_claims
 from windlass_run.names import PROGRAMS_VOLUME
 from windlass_run.options import Options
 from windlass_run.workdir.places import Place, is_below
@@ -138,11 +138,9 @@ def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> l
     job["spec"]["podReplacementPolicy"] = "Failed"  # two attempts must not share a directory
     if launch.storage is not Storage.POD:
         job["metadata"]["annotations"][names.DIRECTORY] = root
-        job["spec"]["ttlSecondsAfterFinished"] = options.keep or KEEP_OUTPUT_SECONDS
+        retention.set_period(job, options.keep)
         if outputs and launch.storage is Storage.CLAIM:
             job["metadata"]["annotations"][names.WAITS] = "true"
-        if options.keep:
-            job["metadata"]["annotations"][names.KEEP] = "true"
         if options.user and not options.volumes:  # a node would also give the files of the user's claims to the group
             spec["securityContext"] |= {"fsGroup": options.user, "fsGroupChangePolicy": "OnRootMismatch"}
     return [job, *added, *objects[1:]]

@@ -18,9 +18,8 @@ from windlass_kinds.objects.devices import SHARE_ANNOTATION, WHOLE_DEVICE
 from windlass_run import names
 from windlass_run.options import Options, Volume
 from windlass_run.programs import CODE, Package
-from windlass_run.retention import DAY_SECONDS
+from windlass_run.retention import DAY_SECONDS, set_period
 
-KEEP_OUTPUT_SECONDS = 14 * DAY_SECONDS
 MAX_RESTARTS = 6
 """A pod that is evicted for using too much of its node would otherwise restart forever."""
 MASTER_PORT = 29500
@@ -112,11 +111,14 @@ def job(  # noqa: PLR0913 - the shape of a run, by keyword
         "completions": pods,
         "parallelism": pods,
         **_restarts(is_gang=is_gang, is_independent=annotations[names.GANG] == "false"),
-        "ttlSecondsAfterFinished": options.keep or (KEEP_OUTPUT_SECONDS if options.output else DAY_SECONDS),
+        "ttlSecondsAfterFinished": options.keep or DAY_SECONDS,
         "template": pod,
     }
     metadata = {"name": name, "namespace": namespace, "labels": labels, "annotations": annotations}
-    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}
+    built = {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}
+    if options.output:
+        set_period(built, options.keep)
+    return built
 
 
 def _restarts(*, is_gang: bool, is_independent: bool) -> Obj:

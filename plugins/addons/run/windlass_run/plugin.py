@@ -29,10 +29,17 @@ def _build_controller(context: ControllerContext) -> Any:
     return resolve_name("windlass_run.controller:AttemptController")(context)
 
 
+def _build_expiry(context: ControllerContext) -> Any:
+    return resolve_name("windlass_run.expiry_controller:ExpiryController")(context)
+
+
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
-    """Register the controller that replaces the pods of runs that cannot start."""
-    return [ControllerRegistration("windlass-run-attempts", _build_controller)]
+    """Register the controllers that replace the pods of runs that cannot start, and that keep unfetched runs."""
+    return [
+        ControllerRegistration("windlass-run-attempts", _build_controller),
+        ControllerRegistration("windlass-run-expiry", _build_expiry),
+    ]
 
 
 def _build_admission(_context: DriverContext) -> Any:

@@ -7,7 +7,7 @@ from pathlib import Path
 from windlass import ApiError
 from windlass.apis.resources import JOBS
 from windlass.client import Client
-from windlass_run import names, retention
+from windlass_run import names, retention, states
 from windlass_run.programs import Report
 from windlass_run.workdir.records import Record, unfetched_uids
 
@@ -20,16 +20,20 @@ async def remind(client: Client, namespace: str, directory: Path, report: Report
     uids = unfetched_uids()
     if not uids:
         return
-    found = []
+    expiring = []
+    from_here = []
     with suppress(ApiError):
         for job in (await client.list(JOBS, namespace, label_selector=names.LABEL))["items"]:
-            expiry = retention.expiry_of(job)
-            if expiry and job["metadata"]["uid"] in uids and retention.is_unfetched(job):
-                is_from_here = any(place.local == directory for place in Record(job).places)
-                if is_from_here or expiry - datetime.now(UTC) < NOTICE:
-                    found.append((expiry, job["metadata"]["name"]))
+            if states.is_finished(job) and job["metadata"]["uid"] in uids and retention.is_unfetched(job):
+                expiry = retention.expiry_of(job)
+                name = job["metadata"]["name"]
+                if expiry and expiry - datetime.now(UTC) < NOTICE:
+                    expiring.append(f"{name} (until {expiry:%Y-%m-%d %H:%M})")
+                elif any(place.local == directory for place in Record(job).places):
+                    from_here.append(name)
+    found = expiring + from_here
     if found:
-        listed = ", ".join(f"{name} (until {expiry:%Y-%m-%d %H:%M})" for expiry, name in sorted(found)[:MAX_NAMED])
+        listed = ", ".join(found[:MAX_NAMED])
         rest = f" and {len(found) - MAX_NAMED} more" if len(found) > MAX_NAMED else ""
         report(f"warning: finished, but not fetched: {listed}{rest}")
         report(f"hint: a new run gets their results only after `windlass runs fetch NAME -n {namespace}`")

@@ -86,7 +86,7 @@ def _read_trials(_ctx: click.Context, _param: click.Parameter, text: str | None)
 )
 @click.option("--output-size", metavar="SIZE", help="Space for what the run writes.  [default: 1G]")
 @click.option(
-    "--keep", metavar="DURATION", help="How long a finished run stays.  [default: 1d; 14d until its output is fetched]"
+    "--keep", metavar="DURATION", help="How long a finished run stays.  [default: 1d, and until it is fetched]"
 )
 @click.option("--image", metavar="IMAGE", help="Use an existing image instead of building one.")
 @click.option("--base", metavar="IMAGE", help="Base image of the build.  [default: python:VERSION-slim]")

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from textwrap import shorten
 
@@ -9,6 +10,7 @@ import click
 
 from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import JOBS, PERSISTENTVOLUMECLAIMS, PODS
+from windlass.client import Client
 from windlass.clock import parse_rfc3339
 from windlass.commands import Columns, Scope, all_namespaces_option, scoped_command
 from windlass.objects import annotations_of, labels_of
@@ -19,6 +21,7 @@ from windlass_run.run_command import AttachingCommand
 from windlass_run.sessions import Session, report
 from windlass_run.submission import cancel
 from windlass_run.workdir.places import check_directory
+from windlass_run.workdir.records import Record
 
 output_option = click.option(
     "--output",
@@ -39,7 +42,7 @@ class _Runs(click.Group):
 
 @click.group(cls=_Runs)
 def runs() -> None:
-    """List runs, attach to them, fetch their output, and cancel them."""
+    """List runs, attach to them, fetch their output, and cancel or delete them."""
 
 
 def _job(scope: Scope, name: str) -> Obj:
@@ -71,9 +74,10 @@ def list_runs(scope: Scope) -> None:
         name = job["metadata"]["name"]
         created = job["metadata"]["creationTimestamp"]
         state, details = results.state_of(job, pods[namespace, name])
-        expiry = retention.expiry_of(job)
-        if expiry and retention.is_unfetched(job):
-            details = "; ".join(filter(None, [details, f"not fetched, kept until {expiry:%Y-%m-%d %H:%M}"]))
+        if states.is_finished(job) and retention.is_unfetched(job):
+            expiry = retention.expiry_of(job)
+            until = f"{expiry:%Y-%m-%d %H:%M}" if expiry else "fetched or deleted"
+            details = "; ".join(filter(None, [details, f"not fetched, kept until {until}"]))
         command = shorten(annotations_of(job).get(names.COMMAND, ""), 40, placeholder=" ...")
         rows.append([namespace, name, state, f"{parse_rfc3339(created).astimezone():%Y-%m-%d %H:%M}", command, details])
     if len(rows) == 1:
@@ -141,5 +145,37 @@ def cancel_runs(scope: Scope, runs: tuple[str, ...]) -> None:
         click.echo(f"{job['metadata']['name']} {'cancelled' if is_cancelled else 'has already ended'}")
 
 
-for command in (list_runs, attach, fetch, cancel_runs):
+@scoped_command("delete")
+@click.argument("runs", nargs=-1, required=True, metavar="NAME...")
+@click.option("--force", is_flag=True, help="Also delete runs that have not finished, or are not fetched.")
+def delete_runs(scope: Scope, runs: tuple[str, ...], *, force: bool) -> None:
+    """Delete runs with their files in the cluster."""
+    jobs = [_job(scope, name) for name in dict.fromkeys(runs)]
+    if not force:
+        for job in jobs:
+            _check_dispensable(job)
+    for job in jobs:
+        scope.run_light(partial(_delete, job=job))
+        Record(job).end()
+        click.echo(f"{job['metadata']['name']} deleted")
+
+
+def _check_dispensable(job: Obj) -> None:
+    name = job["metadata"]["name"]
+    if not states.is_finished(job):
+        raise WindlassError(f"{name} has not finished; to delete it anyway, pass --force")
+    if retention.is_unfetched(job):
+        command = f"windlass runs fetch {name} -n {job['metadata']['namespace']}"
+        raise WindlassError(f"the files of {name} were not fetched; run `{command}`, or pass --force to lose them")
+
+
+async def _delete(client: Client, job: Obj) -> None:
+    metadata = job["metadata"]
+    with suppress(NotFoundError):
+        await client.delete(
+            JOBS, metadata["name"], metadata["namespace"], uid=metadata["uid"], propagation_policy="Background"
+        )
+
+
+for command in (list_runs, attach, fetch, cancel_runs, delete_runs):
     runs.add_command(command)

@@ -17,7 +17,6 @@ from windlass_cli.public import LogReader, run_in_container
 from windlass_run import names, output, results, retention, states
 from windlass_run.arrays import trial_number
 from windlass_run.extraction import Extraction
-from windlass_run.manifests import KEEP_OUTPUT_SECONDS
 from windlass_run.programs import Report
 from windlass_run.submission import cancel
 from windlass_run.watching import Watcher
@@ -188,10 +187,10 @@ class Session:
 
     def _mark_fetched(self, paths: Sequence[Path]) -> None:
         fetched = {"count": len(paths), "names": [shown(path) for path in paths[:LISTED_FILES]]}
-        patch: Obj = {"metadata": {"annotations": {names.FETCHED: json.dumps(fetched)}}}
-        is_default = self._job["spec"].get("ttlSecondsAfterFinished") == KEEP_OUTPUT_SECONDS
-        if is_default and names.KEEP not in annotations_of(self._job):
-            patch["spec"] = {"ttlSecondsAfterFinished": retention.DAY_SECONDS}
+        patch: Obj = {"metadata": {"annotations": {}}}
+        if retention.has_default_period(self._job):
+            patch = retention.expiring_patch()
+        patch["metadata"]["annotations"][names.FETCHED] = json.dumps(fetched)
         with suppress(ApiError):
             self._scope.run_light(lambda client: client.patch(JOBS, self._name, patch, self._scope.namespace))
 

@@ -164,7 +164,7 @@ class NewRun:
 
 
 def _retention_note(job: Obj) -> str:
-    return f"; its files stay for {retention.period_of(job)} after it ends" if retention.is_unfetched(job) else ""
+    return f"; its files stay {retention.period_of(job)}" if retention.is_unfetched(job) else ""
 
 
 async def _after_probe(client: Client, job: Obj, launch: Launch) -> Launch:

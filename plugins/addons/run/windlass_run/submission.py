@@ -19,7 +19,7 @@ PREVIEW = "quota.windlass.dev/preview"
 """With it, a dry run passes a quota that is used up. Importing the constant would take a twentieth of a run's start."""
 START_SECONDS = 300
 """What a Job's deadline allows beyond its pods', for the time until their nodes have accepted them."""
-QUOTA_ADVICE = "finished runs count until they expire; after `windlass runs fetch NAME`, you can delete a run's Job"
+QUOTA_ADVICE = "finished runs count too; `windlass runs` lists them, and `windlass runs delete NAME` deletes one"
 ADVICE = {
     "must specify": "this namespace has a quota, so state what the run needs with --cpus and --memory",
     "restricted volume types|hostPath volumes": (

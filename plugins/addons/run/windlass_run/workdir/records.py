@@ -11,8 +11,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from windlass import Obj
-from windlass_run.manifests import KEEP_OUTPUT_SECONDS
+from windlass_run.retention import DAY_SECONDS
 from windlass_run.workdir.places import Place
+
+KEEP_RECORD_SECONDS = 140 * DAY_SECONDS
 
 
 def signature_of(path: Path) -> str:
@@ -42,10 +44,11 @@ def unfetched_uids() -> set[str]:
 
 
 def remove_old_records() -> None:
-    """Remove the records of runs that have long expired."""
+    """Remove the records of runs that have long expired. An unfetched run does not expire."""
+    unfetched = unfetched_uids()
     with suppress(OSError):
         for path in records_directory().iterdir():
-            if time.time() - path.lstat().st_mtime > 10 * KEEP_OUTPUT_SECONDS:
+            if path.stem not in unfetched and time.time() - path.lstat().st_mtime > KEEP_RECORD_SECONDS:
                 path.unlink()
 
 

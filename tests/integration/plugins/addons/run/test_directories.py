@@ -66,7 +66,7 @@ def test_an_output_is_a_mount_point_only_outside_the_working_directory():
     mounts = job["spec"]["template"]["spec"]["containers"][0]["volumeMounts"]
     paths = [one["mountPath"] for one in mounts if one["name"] == names.VOLUME and "subPath" in one]
     assert paths == ["/app", "/app/data/out", "/res"]
-    assert (retention.is_unfetched(job), retention.period_of(job)) == (True, "14 days")
+    assert (retention.is_unfetched(job), retention.period_of(job)) == (True, "until you fetch them")
 
 
 def test_the_next_attempt_of_a_trial_gets_its_claim(lab):

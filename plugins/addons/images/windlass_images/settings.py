@@ -18,5 +18,7 @@ class ImagesSchema(Schema):
     max_image_bytes = _number("Largest pushed image, as it is stored.", 10 * GIB)
     max_namespace_bytes = _number("Disk space for the images of one namespace.", 20 * GIB)
     reserve_bytes = _number("Disk space that images must leave free.", 2 * GIB)
-    keep_unused_seconds = _number("How long an image stays after nothing refers to it.", 86400, MIN_KEEP_SECONDS)
+    keep_unused_seconds = _number(
+        "How long an unused image stays. One with a tag then stays until space is short.", 86400, MIN_KEEP_SECONDS
+    )
     copies = _number("Control planes that must store a push. 0 means enough to lose a minority.", 0)

@@ -24,7 +24,7 @@ from windlass.aio import shielded
 from windlass.plugin.hostfs.files import make_directories, sync_directory
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_images.image import blob_path
-from windlass_images.server.errors import InvalidContentError, NoSpaceError, UnknownContentError
+from windlass_images.server.errors import InvalidContentError, NoSpaceError, QuotaError, UnknownContentError
 
 T = TypeVar("T")
 UPLOAD = "upload-"
@@ -54,6 +54,14 @@ def discard_usage(root: Path) -> None:
     for path in root.glob(f"*{USAGE}"):
         with _locked(root):
             path.unlink(missing_ok=True)
+
+
+def check_reserve(root: Path, reserve: int, added_bytes: int = 0) -> None:
+    """Raise NoSpaceError unless that many bytes of the disk stay free."""
+    free = shutil.disk_usage(root).free
+    if free - added_bytes < reserve:
+        message = f"a control plane has {free} bytes of free disk space, and `reserve_bytes` is {reserve}"
+        raise NoSpaceError(f"{message}; free some space", reserve + added_bytes - free)
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,19 +125,14 @@ class Blobs:
         limit = self.config["max_namespace_bytes"]
         advice = "delete some with `windlass images delete`, which frees a layer an hour after its last transfer"
         if size > limit:
-            raise TooLargeError(f"the namespace's images would exceed `max_namespace_bytes`, {limit}; {advice}")
+            message = f"the namespace's images would exceed `max_namespace_bytes`, {limit}; {advice}"
+            raise QuotaError(message, size - limit)
         if files > MAX_FILES:
-            raise TooLargeError(f"the namespace's images would have more than {MAX_FILES} blobs and uploads; {advice}")
+            raise QuotaError(f"the namespace's images would have more than {MAX_FILES} blobs and uploads; {advice}")
 
     def check_reserve(self, added_bytes: int) -> None:
         """Raise NoSpaceError unless the disk's reserve stays free."""
-        free = shutil.disk_usage(self.root).free
-        reserve = self.config["reserve_bytes"]
-        if free - added_bytes < reserve:
-            raise NoSpaceError(
-                f"a control plane has {free} bytes of free disk space, and `reserve_bytes` is {reserve}; "
-                "free some space"
-            )
+        check_reserve(self.root, self.config["reserve_bytes"], added_bytes)
 
     def start_upload(self, *, is_replica: bool = False) -> "Upload":
         """Open a new upload. A replica has passed the limits on another server, so only the reserve applies to it."""
@@ -183,6 +186,23 @@ class Blobs:
                 if since <= path.stat().st_mtime <= until:
                     return True
         return False
+
+    def sizes_before(self, cutoff: float) -> dict[str, int]:
+        """Return the sizes of the blobs that are older than a Unix time, by digest."""
+        return {
+            path.name.replace("-", ":"): entry.st_size
+            for path, entry in self._entries().items()
+            if entry.st_mtime < cutoff and not path.name.startswith(UPLOAD)
+        }
+
+    def remove(self, digests: Iterable[str], cutoff: float) -> None:
+        """Remove those of some unneeded blobs that are older than a Unix time."""
+        for path in map(self.path, digests):
+            with _locked(self.root), suppress(FileNotFoundError):
+                entry = path.stat()
+                if entry.st_mtime < cutoff:
+                    with self._counting(-entry.st_size, -1):
+                        path.unlink()
 
     def sweep(self, needed: Collection[str], cutoff: float) -> int:
         """Remove the uploads and the unneeded blobs that are older than a Unix time. Return their bytes."""

@@ -1,6 +1,8 @@
 """The registry's errors. A response is both a Status and an OCI distribution error, for either kind of client."""
 
-from windlass import ApiError, NotFoundError, Obj
+from typing import Any
+
+from windlass import ApiError, NotFoundError, Obj, TooLargeError
 from windlass.errors import BadRequestError
 
 DEFAULT_CODES = {403: "DENIED", 404: "NAME_UNKNOWN", 405: "UNSUPPORTED", 413: "SIZE_INVALID", 429: "TOOMANYREQUESTS"}
@@ -29,8 +31,26 @@ class RangeError(InvalidContentError):
     reason = "RangeNotSatisfiable"
 
 
-class NoSpaceError(ApiError):
+class ShortageError(ApiError):
+    """A write that would succeed with `missing_bytes` more. `cause` completes "An image was removed because"."""
+
+    cause = ""
+
+    def __init__(self, message: str, missing_bytes: int = 1, **options: Any) -> None:
+        super().__init__(message, **options)
+        self.missing_bytes = missing_bytes
+
+
+class QuotaError(ShortageError, TooLargeError):
+    """413: a namespace's images have reached a limit."""
+
+    cause = "the namespace's images have reached their limit"
+
+
+class NoSpaceError(ShortageError):
     """507: a control plane's disk has only its reserve left."""
+
+    cause = "a control plane's disk has less free space than `reserve_bytes`"
 
     code = 507
     reason = "InsufficientStorage"

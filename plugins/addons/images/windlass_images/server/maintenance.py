@@ -15,17 +15,17 @@ from windlass.clock import Age, Ages, housekeeping, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.references import PUSHED_IMAGES
-from windlass_images.remote import REPLICATION_SECONDS, STALL_SECONDS
-from windlass_images.server.blobs import Blobs, on_disk
-from windlass_images.server.imports import imported_name
+from windlass_images.remote import STALL_SECONDS
+from windlass_images.server.blobs import Blobs, check_reserve, on_disk
+from windlass_images.server.errors import NoSpaceError
 from windlass_images.server.kinds import reference_of
+from windlass_images.server.reclaiming import PUSH_SECONDS, Reclaimer
 from windlass_images.server.replicas import Replicas
-from windlass_images.server.usage import find_references, used_records
+from windlass_images.server.tags import chosen_tags
+from windlass_images.server.usage import find_references, imported_tags, used_records
 
 CATCH_UP_SECONDS = 30.0
 COLLECT_SECONDS = 300.0
-PUSH_SECONDS = 2 * REPLICATION_SECONDS
-"""How long an untouched file may still belong to a push."""
 log = get_logger(__name__)
 
 
@@ -54,6 +54,7 @@ class Maintenance:
                     await self.collect()
                 if is_due and clock.monotonic() >= sweep_from:
                     await self.sweep()
+                    await self.restore_reserve()
                 if is_due or change != complete_at_change:
                     complete_at_change = change if await self.catch_up() else -1
             except (ApiError, OSError) as error:
@@ -105,8 +106,17 @@ class Maintenance:
             if freed:
                 log.info("image_blobs_removed", namespace_uid=blobs.owner, bytes=freed)
 
+    async def restore_reserve(self) -> None:
+        """Remove unused images if that gives the disk its reserve back."""
+        try:
+            with suppress(FileNotFoundError):  # this server has no files
+                await on_disk(check_reserve, self._root, self._server.config["reserve_bytes"])
+        except NoSpaceError as error:
+            namespaces = await self._records_by_namespace()
+            await Reclaimer(self._server, self._root).free_bytes(namespaces, error.missing_bytes, error.cause)
+
     async def collect(self) -> None:
-        """Mark the images that nothing refers to, and delete those that have been marked for long enough."""
+        """Mark the images that nothing refers to. After long enough, delete those without a tag that a user chose."""
         age = self._ages.of("unusedSince")
         for namespace, records in (await self._records_by_namespace()).items():
             try:
@@ -116,13 +126,15 @@ class Maintenance:
 
     async def _collect_in(self, namespace: str, records: Sequence[Obj], age: Age) -> None:
         references = await find_references(self._server.client, namespace)
-        references |= {reference_of(record) for record in records if imported_name(record)}
+        references |= imported_tags(records)
         used = {record["metadata"]["name"] for record in used_records(records, references)}
+        kept = {record["metadata"]["name"] for record in used_records(records, chosen_tags(records))}
         for record in records:
+            name = record["metadata"]["name"]
             with suppress(ConflictError, NotFoundError):  # it was pushed again, or another server was faster
-                await self._update(record, age, is_used=record["metadata"]["name"] in used)
+                await self._update(record, age, is_used=name in used, is_kept=name in kept)
 
-    async def _update(self, record: Obj, age: Age, *, is_used: bool) -> None:
+    async def _update(self, record: Obj, age: Age, *, is_used: bool, is_kept: bool) -> None:
         client = self._server.client
         name = record["metadata"]["name"]
         namespace = record["metadata"]["namespace"]
@@ -134,6 +146,6 @@ class Maintenance:
             patch = {"metadata": {"resourceVersion": version}, "spec": {"unusedSince": unused_since}}
             await client.patch(PUSHED_IMAGES, name, patch, namespace)
         # A new mark is measured too, because the clock may jump before the next round.
-        if unused_since and age(unused_since) >= self._server.config["keep_unused_seconds"]:
+        if unused_since and not is_kept and age(unused_since) >= self._server.config["keep_unused_seconds"]:
             await client.delete(PUSHED_IMAGES, name, namespace, resource_version=version)
             log.info("image_collected", image=str(reference_of(record)))

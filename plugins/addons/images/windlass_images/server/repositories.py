@@ -1,9 +1,10 @@
 """The images of a namespace: their PushedImages and their blobs. The caller has authorized each operation."""
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any, TypeVar
 
 from windlass import AlreadyExistsError, ConflictError, NotFoundError, Obj, TooLargeError, UnavailableError
 from windlass.apis.resources import NAMESPACES
@@ -15,14 +16,16 @@ from windlass_images.imported.names import IMPORTED_NAME, is_imported
 from windlass_images.references import ARCHITECTURES, PUSHED_IMAGES, PushedReference
 from windlass_images.server.blobs import Blobs, on_disk
 from windlass_images.server.catalog import Catalog
-from windlass_images.server.errors import InvalidContentError, UnknownContentError
+from windlass_images.server.errors import InvalidContentError, QuotaError, ShortageError, UnknownContentError
 from windlass_images.server.kinds import SUBJECT, reference_of
 from windlass_images.server.manifests import MAX_MANIFEST_BYTES, architectures_of, contents_of
+from windlass_images.server.reclaiming import Reclaimer
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
 from windlass_oci.content import Contents, Descriptor
 
+T = TypeVar("T")
 MAX_BLOBS = 1000
 """For one image with all its platforms. A PushedImage lists them."""
 MAX_INDEXED_BYTES = 32 << 20
@@ -48,6 +51,19 @@ class Repositories:
     @property
     def _replicas(self) -> Replicas:
         return self.server.shared(Replicas)
+
+    @property
+    def _reclaimer(self) -> Reclaimer:
+        return Reclaimer(self.server, self.blobs.root)
+
+    async def with_space(self, write: Callable[..., T], *arguments: Any) -> T:
+        """Make a blocking call that takes space. If there is none, remove unused images, and try again."""
+        while True:
+            try:
+                return await on_disk(write, *arguments)
+            except ShortageError as error:
+                if not await self._reclaimer.free_bytes([self.namespace], error.missing_bytes, error.cause):
+                    raise
 
     async def record(self, reference: PushedReference) -> Obj | None:
         """Return the current PushedImage of a tag or a digest."""
@@ -113,14 +129,15 @@ class Repositories:
         limit = self.server.config["max_image_bytes"]
         if total > limit:
             raise TooLargeError(f"the image has {total} bytes, and `max_image_bytes` is {limit}")
-        if self.server.shared(Catalog).count(self.namespace) >= MAX_RECORDS:
+        is_full = self.server.shared(Catalog).count(self.namespace) >= MAX_RECORDS
+        if is_full and not await self._reclaimer.free_records(self.namespace, QuotaError.cause):
             raise TooLargeError(
                 f"the namespace has {MAX_RECORDS} tags and digests; delete some with `windlass images delete`"
             )
         stored = await on_disk(self.blobs.renew, [digest])
         if not stored:
-            upload = await on_disk(self.blobs.start_upload)
-            await receive(upload, as_chunks(manifest), digest)
+            upload = await self.with_space(self.blobs.start_upload)
+            await receive(upload, as_chunks(manifest), digest, self.with_space)
         await self._replicas.replicate(self.blobs, list(sizes))
         pushed_at = rfc3339(self.server.clock.now())
         spec = {"digest": digest, "sizeBytes": total, "blobs": list(sizes), "pushedAt": pushed_at}

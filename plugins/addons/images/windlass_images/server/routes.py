@@ -198,7 +198,7 @@ async def _start_upload(call: Call) -> None:
     if mounted in found:
         call.respond_created("blobs", mounted)
     else:
-        await _receive(call, await on_disk(blobs.start_upload), digest)
+        await _receive(call, await call.repositories.with_space(blobs.start_upload), digest)
 
 
 async def _continue_upload(call: Call) -> None:
@@ -215,7 +215,7 @@ async def _continue_upload(call: Call) -> None:
 
 
 async def _receive(call: Call, upload: Upload, digest: str) -> None:
-    await receive(upload, _body(call.req), digest)
+    await receive(upload, _body(call.req), digest, call.repositories.with_space)
     if digest:
         call.respond_created("blobs", digest)
     else:

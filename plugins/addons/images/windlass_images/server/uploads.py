@@ -1,6 +1,6 @@
 """Moves blobs between the network and the disk, a piece at a time."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 from windlass_images.server.blobs import Upload, on_disk
@@ -8,18 +8,23 @@ from windlass_images.server.blobs import Upload, on_disk
 PIECE_BYTES = 1 << 20
 
 
-async def receive(upload: Upload, chunks: AsyncIterator[bytes], digest: str = "") -> None:
-    """Append to an upload, complete it if a digest is given, and close it. An upload that fails is removed."""
+async def receive(
+    upload: Upload, chunks: AsyncIterator[bytes], digest: str = "", writing: Callable[..., Awaitable[None]] = on_disk
+) -> None:
+    """Append to an upload, complete it if a digest is given, and close it. An upload that fails is removed.
+
+    `writing` makes the blocking calls that take space.
+    """
     has_failed = True
     try:
         pending = bytearray()
         async for chunk in chunks:
             pending += chunk
             if len(pending) >= PIECE_BYTES:
-                await on_disk(upload.write, bytes(pending))
+                await writing(upload.write, bytes(pending))
                 pending.clear()
         if pending:
-            await on_disk(upload.write, bytes(pending))
+            await writing(upload.write, bytes(pending))
         if digest:
             await on_disk(upload.complete, digest)
         has_failed = False

@@ -9,6 +9,7 @@ from windlass.client import Client
 from windlass.errors import HIDDEN_OBJECTS
 from windlass.objects import annotations_of
 from windlass_images.references import REFERENCE, PushedReference
+from windlass_images.server.imports import imported_name
 from windlass_images.server.kinds import SUBJECT, reference_of
 from windlass_images.workloads import WORKLOADS
 
@@ -52,11 +53,17 @@ def used_records(records: Sequence[Obj], references: Collection[PushedReference]
     pending = [record for record in records if reference_of(record) in references]
     while pending:
         record = pending.pop()
-        used.add(_pinned(record))
+        used.add(pinned_of(record))
         for digest in record["spec"]["blobs"]:
             pending += referrers.pop((record["spec"]["repository"], digest), ())
-    return [record for record in records if _pinned(record) in used]
+    return [record for record in records if pinned_of(record) in used]
 
 
-def _pinned(record: Obj) -> PushedReference:
+def imported_tags(records: Sequence[Obj]) -> set[PushedReference]:
+    """Return the tags of imported images, which count as used, because any namespace may name them."""
+    return {reference_of(record) for record in records if imported_name(record)}
+
+
+def pinned_of(record: Obj) -> PushedReference:
+    """Return the reference to the digest of a PushedImage."""
     return reference_of(record).pinned(record["spec"]["digest"])

@@ -9,11 +9,13 @@ import pytest
 from tests.support.pushed import image_of
 from windlass.apis.resources import CONTROLLERREVISIONS, NAMESPACES, REPLICASETS
 from windlass.testing.clock import FakeClock
+from windlass_compose.naming.catalog import tag_for
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server import maintenance
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
+BUILT = tag_for("shop-web")
 
 
 def after(plane, hours):
@@ -37,8 +39,8 @@ def digests(image):
 
 async def test_only_unused_images_are_collected(plane, admin, namespace, tmp_path):
     images = {name: image_of(tmp_path, "base", name) for name in ("tagged", "pinned", "unused")}
-    pushed = {name: await push_image(admin, namespace, name, image, tag="1") for name, image in images.items()}
-    await create_old_revision(admin, namespace, f"windlass.internal/{namespace}/tagged:1")
+    pushed = {name: await push_image(admin, namespace, name, image, tag=BUILT) for name, image in images.items()}
+    await create_old_revision(admin, namespace, f"windlass.internal/{namespace}/tagged:{BUILT}")
     data = {"spec": {"template": {"spec": {"containers": [{"image": pushed["pinned"].reference}]}}}}
     await admin.create(CONTROLLERREVISIONS, {"metadata": {"name": "db"}, "revision": 1, "data": data}, namespace)
     for hours in (100, 123):
@@ -50,6 +52,20 @@ async def test_only_unused_images_are_collected(plane, admin, namespace, tmp_pat
     assert digests(images["unused"]) <= plane.files()
     await after(plane, 125).sweep()
     assert plane.files() == digests(images["tagged"]) | digests(images["pinned"])
+
+
+async def test_a_tag_that_a_user_has_chosen_keeps_its_image(plane, admin, namespace, tmp_path):
+    kept = {"version": ["1.2"], "default": ["latest"], "release": [BUILT, "latest", "1"], "similar": ["compose-2"]}
+    for name, tags in (kept | {"built": [BUILT, "latest"], "untagged": [""]}).items():
+        for tag in tags:
+            await push_image(admin, namespace, name, image_of(tmp_path, name), tag=tag)
+    await push_image(admin, namespace, "default", image_of(tmp_path, "newer"), tag="latest")
+    for hours in (0, 1000):
+        await after(plane, hours).collect()
+    assert await remaining(admin, namespace) == set(kept)
+    records = (await admin.list(PUSHED_IMAGES, namespace))["items"]
+    digests = {record["spec"]["digest"] for record in records if record["spec"]["repository"] == "default"}
+    assert digests == {image_of(tmp_path, "newer").digest}
 
 
 async def test_an_image_that_is_used_again_starts_its_time_again(plane, admin, namespace, tmp_path):

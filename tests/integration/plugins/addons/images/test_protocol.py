@@ -167,7 +167,7 @@ async def test_the_fallback_tag_is_not_the_image(web):
     assert [spec["digest"] for spec in await web.records()] == [image["digest"]]
 
 
-async def test_referrers_stay_while_their_subject_is_in_use(web, plane):
+async def test_referrers_stay_as_long_as_their_subject(web, plane):
     async def collect(*days):
         for day in days:
             clock = FakeClock(datetime.now(UTC) + timedelta(days=day))
@@ -186,7 +186,9 @@ async def test_referrers_stay_while_their_subject_is_in_use(web, plane):
     await web.client.create(PODS, {"metadata": {"name": "web"}, "spec": spec}, web.namespace)
     assert await collect(0, 2) == {entry["digest"] for entry in kept}
     await web.client.delete(PODS, "web", web.namespace)
-    assert await collect(2, 4) == set()
+    assert await collect(2, 4) == {entry["digest"] for entry in kept}
+    await web.client.raw("DELETE", f"/v2/{web.namespace}/web/manifests/1")
+    assert await collect(4, 6) == set()
 
 
 async def test_tags_are_paged(web):

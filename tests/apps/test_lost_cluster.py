@@ -37,9 +37,8 @@ def test_the_database_survives_the_loss_of_all_machines(tmp_path):
         moved = repository.rename(tmp_path / "mounted-elsewhere")
 
         machines("create", 4)
-        restored = machines(
-            "run", 4, "volumes", "restore-cluster", moved, *password, "--take-over", "--", "--node-ip", address_of(4)[0]
-        )
+        options = ("--take-over", "--allow-partial", "--", "--node-ip", address_of(4)[0])  # the image comes later
+        restored = machines("run", 4, "volumes", "restore-cluster", moved, *password, *options)
         print(restored.stderr, restored.stdout)
         machines("run", 4, "images", "import", image)
         wait_serving(machines, 4)

@@ -165,7 +165,9 @@ def test_everything_is_restored_on_a_machine_with_the_same_name(node, root):
     command += [f"--data-dir={new.data_dir}", "--", "--node-name=node1"]
     try:
         assert "`windlass up` failed" in new.windlass(*command, "--node-ip=192.0.2.9", check=False).stderr
-        printed = new.windlass(*command).stdout
+        partial = new.windlass(*command, check=False)
+        assert (partial.returncode, "--allow-partial" in partial.stderr) == (1, True)
+        printed = partial.stdout
         assert "claim default/data-db-0: restored as of" in printed
         assert "claim default/copy has no backup" in printed
         for pod, uid in uids.items():

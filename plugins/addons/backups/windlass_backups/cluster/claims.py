@@ -56,6 +56,12 @@ Key = tuple[str, str]
 """The namespace and the name of a claim."""
 
 
+class Loss(str):
+    """A warning that data does not come back, which the restored cluster does not show. It fails the restore."""
+
+    __slots__ = ()
+
+
 def replace_volumes(
     objects: StoredObjects, stored: Iterable[Obj], now: datetime, drill_classes: Collection[str] = ()
 ) -> list[str]:
@@ -89,12 +95,19 @@ def replace_volumes(
         elif backup is not None and (claim["spec"].get("volumeName") or _is_newer(backup, objects)):
             warnings += _warn_of_newer_data(objects, claim, backup)
             _restore_from(objects, claim, backup, is_used=key in used)
-            concerns = filter(None, [chosen[key].objection, *chosen[key].warnings])
-            warnings += [f"claim {'/'.join(key)}: {concern}" for concern in concerns]
+            warnings += _concerns("/".join(key), chosen[key])
         elif volume is not None:
             continue  # its volume is marked as lost
         replaced.add(claim["metadata"]["uid"])
     return warnings + _update_volumes(objects, replaced, drill_classes)
+
+
+def _concerns(name: str, chosen: LastGood) -> Iterator[str]:
+    if chosen.objection:
+        advice = "To get the earlier data, run `windlass volumes restore` with --backup and --overwrite"
+        yield Loss(f"claim {name}: {chosen.objection}. {advice}")
+    for warning in chosen.warnings:
+        yield f"claim {name}: {warning}"
 
 
 def _update_volumes(objects: StoredObjects, replaced: Collection[str], drill_classes: Collection[str]) -> list[str]:
@@ -176,16 +189,15 @@ def _last_good_backups(
     good = [backup for backup in objects.of(BACKUPS) if phase_of(backup) == Phase.SUCCEEDED]
     candidates += [backup for backup in good if backup["status"]["repository"] in others]
     by_claim: defaultdict[Key, list[Obj]] = defaultdict(list)
-    warnings = set()
+    warnings: set[str] = set()
     for backup in reversed(candidates):  # of two in the same second, the first is chosen
         metadata = backup["metadata"]
         claim_name = backup["spec"]["claimName"]
         if namespaces.get(backup["status"]["namespaceUID"]) == metadata["namespace"]:
             by_claim[metadata["namespace"], claim_name].append(backup)
         elif _is_newer(backup, objects):
-            warnings.add(
-                f"claim {metadata['namespace']}/{claim_name} is not restored: its namespace is newer than the backup"
-            )
+            subject = f"claim {metadata['namespace']}/{claim_name}"
+            warnings.add(Loss(f"{subject} is not restored: its namespace is newer than the backup"))
     choices = {
         (namespace, name): last_good(backups, objects.get(PERSISTENTVOLUMECLAIMS, name, namespace), now)
         for (namespace, name), backups in by_claim.items()

@@ -21,7 +21,6 @@ from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.cluster.templates import HOSTNAME, Template, templates_in
 from windlass_backups.host_paths import SPARE_VOLUMES, HostPath, spares_of
 from windlass_backups.names import RESTORE_NOW, awaits_backup
-from windlass_kinds.objects.local_storage import NEEDS_LOCAL
 
 LOST_PATHS = "windlass.dev/lost-paths"
 """Annotation of a pod: a JSON list of the host paths that the node waits for instead of creating them."""
@@ -143,11 +142,10 @@ def _fill_claims_now(restore: Restore, template: Template) -> None:
 
 
 def _provide_files(restore: Restore, template: Template, *, is_pinned: bool) -> None:
-    """Decide for each host path whether the pod gets a saved copy, starts with an empty one, or waits for it."""
+    """Give the pod a saved copy of each host path, or let it wait instead of starting with an empty one."""
     paths = [path for path in template.paths() if path.has_data]
     if not paths or (template.workload["kind"] == "DaemonSet" and not is_pinned):
         return  # it runs on any new node
-    is_tied = is_pinned or any(NEEDS_LOCAL in annotations_of(claim) for claim in _claims(restore, template))
     awaited = []
     for path in paths:
         secret = restore.objects.get(SECRETS, path.copy, template.namespace) or {}
@@ -155,11 +153,8 @@ def _provide_files(restore: Restore, template: Template, *, is_pinned: bool) -> 
             _mount_copy(template, path)
             _report(restore.notes, template, f"gets {path.path} as it was last deployed, while that path is missing")
             continue
-        is_created = path.type.endswith("OrCreate") or not (path.type or is_tied)
-        outcome = "It starts empty unless you put that back first" if is_created else "It waits until that exists"
-        _report(restore.warnings, template, f"mounts {path.path}, which is in no backup. {outcome}")
-        if not is_created:
-            awaited.append(path.path)
+        _report(restore.warnings, template, f"mounts {path.path}, which is in no backup. It waits until that exists")
+        awaited.append(path.path)
     if awaited:
         template.annotate(LOST_PATHS, json.dumps(sorted(awaited)))
 

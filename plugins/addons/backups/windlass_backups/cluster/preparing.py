@@ -20,7 +20,7 @@ from windlass.objects import annotations_of
 from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.cluster.choosing import Choice
-from windlass_backups.cluster.claims import LOST, RESTORED, replace_volumes
+from windlass_backups.cluster.claims import LOST, RESTORED, Loss, replace_volumes
 from windlass_backups.cluster.drill import avoid_original, detach_storage, is_job_running, localize_classes
 from windlass_backups.cluster.pins import keep_nodes
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
@@ -37,11 +37,12 @@ LOCAL_STORES = ("sqlite", "zookeeper")
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """An encrypted backup, the store that it is for, and the lines of the plan."""
+    """An encrypted backup, the store that it is for, the lines of the plan, and those of them that are losses."""
 
     content: bytes
     store: str
     plan: Sequence[str]
+    losses: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +105,8 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
     keep_nodes(restore, target.kept_nodes)
     config = target.option("--config")
     plan = plan_recovery(restore, files, objects.saved, Path(config) if config else None)
-    return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], plan)
+    losses = [warning for warning in restore.warnings if isinstance(warning, Loss)]
+    return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], plan, losses)
 
 
 def _plan_volumes(restore: Restore, stored: Iterable[Obj], now: datetime) -> None:

@@ -33,15 +33,21 @@ BEGUN = "restore-cluster.begun"
 """A file in the data directory. It shows that the cluster there is a partial restore, which may be overwritten."""
 STORE_RESTORED = "restore-cluster.stored"
 """A file in the data directory. It keeps a repeated command from restoring the store again, and marks a drill."""
+LOSSES = "restore-cluster.losses"
+"""A file in the data directory, with the plan's losses. A repeated command makes no plan, but must report them."""
 
 
 @click.command("restore-cluster")
 @click.argument("url")
 @click.argument("up_options", nargs=-1, metavar="[-- OPTIONS_OF_UP]")
 @credential_options
-@click.option("--drill", is_flag=True, help="Rehearse beside the original. Fail unless everything comes back.")
+@click.option("--drill", is_flag=True, help="Rehearse beside the original.")
 @click.option("--dry-run", is_flag=True, help="Print the plan, and change nothing.")
-@click.option("--strict", is_flag=True, help="Fail unless every image, claim and workload comes back.")
+@click.option(
+    "--strict/--allow-partial",
+    default=True,
+    help="Fail unless every image, claim and workload comes back, or only warn.  [default: strict]",
+)
 @click.option("--take-over", is_flag=True, help="Then write backups in place of the original, which is gone for good.")
 @click.option("--ignore-unreadable", is_flag=True, help="Continue if the repository has snapshots that cannot be read.")
 @click.option(
@@ -107,11 +113,20 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     store_option = ["--store", store] if store else []
     _windlass(data_dir, "up", *store_option, *up_options)
     is_complete = asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
-    if is_complete:
-        return
-    if strict:
-        raise BackupError(INCOMPLETE)
-    click.echo(f"warning: {INCOMPLETE}; with --strict, that is an error", err=True)
+    losses = read_or_empty(data_dir.root / LOSSES)
+    if losses:
+        click.echo(losses)
+    if losses or not is_complete:
+        _report_incomplete(is_strict=strict, is_drill=drill)
+
+
+def _report_incomplete(*, is_strict: bool, is_drill: bool) -> None:
+    if not is_strict:
+        click.echo(f"warning: {INCOMPLETE}", err=True)
+    elif is_drill:
+        raise BackupError("the drill has failed: not everything came back")
+    else:
+        raise BackupError(f"{INCOMPLETE}. Fix what is listed above, or accept it with --allow-partial")
 
 
 def _purge_command(data_dir: DataDir) -> str:
@@ -156,10 +171,7 @@ async def _complete(
             f"the cluster runs, and goes on restoring these claims when it can: {', '.join(waiting)}. "
             "Their pods may need more nodes; see `windlass why`"
         )
-    is_complete = has_images and has_volumes and all_run and not lost
-    if is_drill and not is_complete:
-        raise BackupError("the drill has failed: not everything came back")
-    return is_complete
+    return has_images and has_volumes and all_run and not lost
 
 
 def _plan(
@@ -193,6 +205,7 @@ def _restore_store(repository: Repository, prepared: "Prepared", standby: str, d
         Path(file.name).write_bytes(prepared.content)
         passphrase = {PASSPHRASE_VARIABLE: repository.secret[PASSWORD].strip()}
         _windlass(data_dir, "restore", file.name, *options, variables=passphrase)
+    write_atomically(data_dir.root / LOSSES, "\n".join(prepared.losses), sync=True)
     write_atomically(data_dir.root / STORE_RESTORED, standby, sync=True)
 
 

@@ -1,7 +1,5 @@
 """How `restore-cluster` ends."""
 
-from contextlib import nullcontext
-from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -9,9 +7,11 @@ import pytest
 from tests.support.backup_cluster import manifest
 from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
-from windlass.errors import BackupError
+from windlass.commands import DataDir
+from windlass_backups.cluster.preparing import Prepared
 from windlass_backups.commands import kept_claims, restore_cluster, restored_claims, restored_workloads
-from windlass_backups.writers.identity import Writer
+from windlass_backups.restic.repository import Repository
+from windlass_backups.writers.identity import DRILL, STANDBY, Writer
 
 
 def workload(kind, name, *, pod=None, **spec):
@@ -60,39 +60,56 @@ async def test_only_replaceable_pods_that_wait_for_a_restored_image_are_deleted(
     assert [call.args[1] for call in client.delete.call_args_list] == ["waits"]
 
 
+@pytest.fixture
+def restore_again(monkeypatch, tmp_path):
+    """Run the command on a data directory whose store is restored already."""
+
+    def run(*options, has_images=True, claims=([], []), all_run=True, losses=()):
+        monkeypatch.setattr(restore_cluster, "_windlass", lambda *_, **__: None)
+        monkeypatch.setattr(restore_cluster, "load_kubeconfig", lambda _path: None)
+        monkeypatch.setattr(restore_cluster, "Client", lambda _transport: AsyncMock())
+        monkeypatch.setattr(restore_cluster, "read_writer", AsyncMock(return_value=Writer("uid")))
+        monkeypatch.setattr(restored_workloads, "restore_images", AsyncMock(return_value=has_images))
+        monkeypatch.setattr(restored_claims, "follow_claims", AsyncMock(return_value=claims))
+        monkeypatch.setattr(restored_workloads, "follow_workloads", AsyncMock(return_value=all_run))
+        monkeypatch.setattr(kept_claims, "check_kept_claims", AsyncMock(return_value=True))
+        repository = Repository(str(tmp_path), {"password": "secret"})
+        standby = DRILL if "--drill" in options else STANDBY
+        restore_cluster._restore_store(repository, Prepared(b"", "sqlite", [], losses), standby, DataDir(tmp_path))
+        (tmp_path / "password").write_text("secret")
+        paths = [tmp_path, "--password-file", tmp_path / "password", "--data-dir", tmp_path]
+        return run_windlass(["volumes", "restore-cluster", *paths, *options])
+
+    return run
+
+
+@pytest.mark.parametrize("options", [[], ["--strict"], ["--drill"]])
+def test_a_complete_restore_succeeds(restore_again, options):
+    result = restore_again(*options)
+    assert result.exit_code == 0
+    assert "not everything" not in result.stderr
+
+
 @pytest.mark.parametrize(
-    ("is_drill", "has_images", "claims", "all_run", "error"),
+    "fault", [{"has_images": False}, {"claims": ([], ["shop/lost"])}, {"all_run": False}, {"losses": ["db is empty"]}]
+)
+@pytest.mark.parametrize(
+    ("options", "exit_code", "message"),
     [
-        (True, True, ([], []), True, None),
-        (True, False, ([], []), True, "the drill has failed"),
-        (True, True, ([], ["shop/lost"]), True, "the drill has failed"),
-        (True, True, ([], []), False, "the drill has failed"),
-        (False, False, ([], ["shop/lost"]), False, None),
-        (False, True, (["shop/waits"], []), True, "goes on restoring these claims when it can: shop/waits"),
+        ([], 1, "accept it with --allow-partial"),
+        (["--strict"], 1, "not everything came back"),
+        (["--drill"], 1, "the drill has failed"),
+        (["--allow-partial"], 0, "warning: the cluster runs, but not everything came back"),
     ],
 )
-async def test_a_drill_fails_unless_everything_is_back(monkeypatch, is_drill, has_images, claims, all_run, error):
-    monkeypatch.setattr(restore_cluster, "load_kubeconfig", lambda _path: None)
-    monkeypatch.setattr(restore_cluster, "Client", lambda _transport: AsyncMock())
-    monkeypatch.setattr(restore_cluster, "read_writer", AsyncMock(return_value=Writer("uid")))
-    monkeypatch.setattr(restored_workloads, "restore_images", AsyncMock(return_value=has_images))
-    monkeypatch.setattr(restored_claims, "follow_claims", AsyncMock(return_value=claims))
-    monkeypatch.setattr(restored_workloads, "follow_workloads", AsyncMock(return_value=all_run))
-    monkeypatch.setattr(kept_claims, "check_kept_claims", AsyncMock(return_value=True))
-    data_dir = SimpleNamespace(root="/data", kubeconfig=str)
-    with pytest.raises(BackupError, match=error) if error else nullcontext():
-        assert await restore_cluster._complete(None, data_dir, 0, is_drill=is_drill, takes_over=False) is all_run
-
-
-@pytest.mark.parametrize(
-    ("is_complete", "options", "exit_code"), [(True, ["--strict"], 0), (False, ["--strict"], 1), (False, [], 0)]
-)
-def test_an_incomplete_restore_warns_or_fails(monkeypatch, tmp_path, is_complete, options, exit_code):
-    monkeypatch.setattr(restore_cluster, "_windlass", lambda *_: None)
-    monkeypatch.setattr(restore_cluster, "_complete", AsyncMock(return_value=is_complete))
-    (tmp_path / restore_cluster.STORE_RESTORED).touch()
-    (tmp_path / "password").write_text("secret")
-    paths = [tmp_path, "--password-file", tmp_path / "password", "--data-dir", tmp_path]
-    result = run_windlass(["volumes", "restore-cluster", *paths, *options])
+def test_an_incomplete_restore_fails_unless_it_is_allowed(restore_again, fault, options, exit_code, message):
+    result = restore_again(*options, **fault)
     assert result.exit_code == exit_code
-    assert ("not everything came back" in result.stderr) is not is_complete
+    assert message in result.stderr
+    assert ("db is empty" in result.output) == ("losses" in fault)
+
+
+def test_a_claim_that_is_still_being_restored_is_always_an_error(restore_again):
+    result = restore_again("--allow-partial", claims=(["shop/waits"], []))
+    assert result.exit_code == 1
+    assert "goes on restoring these claims when it can: shop/waits" in result.stderr

@@ -28,7 +28,7 @@ from windlass.clock import parse_rfc3339
 from windlass.plugin.interfaces.restore import Restore
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
 from windlass_backups.cluster import drill, preparing
-from windlass_backups.cluster.claims import LOST_WRITES, replace_volumes
+from windlass_backups.cluster.claims import LOST_WRITES, Loss, replace_volumes
 from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
 from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
@@ -118,6 +118,7 @@ def test_a_claim_on_a_node_waits_for_its_last_good_backup(objects):
     assert edited.get(BACKUPS, "used-01", "shop")["status"]["phase"] == "Succeeded"
     assert edited.of(PERSISTENTVOLUMES) == []
     assert "its namespace is newer" in warnings[0]
+    assert isinstance(warnings[0], Loss)
 
 
 def test_the_claim_of_a_finished_pod_does_not_wait_for_that_pod(objects):
@@ -278,6 +279,7 @@ def test_a_doubtful_backup_is_not_chosen_silently(objects):
     assert claims["data"]["spec"]["dataSourceRef"]["name"] == "data-01"
     assert any(line.startswith("claim shop/data:") and "a wrong clock" in line for line in warnings)
     assert any(line.startswith("claim shop/emptied:") and "is empty" in line for line in warnings)
+    assert [line.partition(":")[0] for line in warnings if isinstance(line, Loss)] == ["claim shop/emptied"]
 
 
 def test_the_addresses_of_the_old_machines_are_forgotten(objects):

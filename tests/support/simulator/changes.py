@@ -26,7 +26,7 @@ def start(world, store="sqlite"):
     _apply(world, stateful_set())
     world.ledger.deploy(DATABASE)
     # With this retention, nothing is deleted while a drill reads the repository.
-    settings = (f"--password-file={world.password}", "--keep=last=100,manual=100")
+    settings = (f"--password-file={world.password}", "--keep=last=100,manual=100", "--no-schedule")
     first.windlass("volumes", "repository", "add", "main", world.repository, *settings)
 
 

@@ -38,6 +38,7 @@ METHOD = f"{GROUP}/method"
 """Annotation of a claim. `Copy` avoids its driver's snapshots."""
 RESTORE_NOW = f"{GROUP}/restore-now"
 """Annotation of a claim: restore it on any node, without waiting for its first consumer."""
+DEFAULT_SCHEDULE = "@daily"
 
 
 class Phase(StrEnum):
@@ -72,6 +73,11 @@ METADATA_LOST = "MetadataLost"
 MAX_MESSAGE_CHARACTERS = 2000
 HEARTBEAT_SECONDS = 30
 """A node writes `status.heartbeatTime` of each of its tasks at least this often, also of those that wait their turn."""
+
+
+def schedule_of(repository: ObjView, field: str = "schedule") -> str:
+    """Return one of a repository's schedules, or '' if it has none. Releases up to 0.6.0 stored no default."""
+    return str(repository["spec"].get(field, DEFAULT_SCHEDULE if field == "schedule" else ""))
 
 
 def phase_of(task: ObjView) -> Phase:

@@ -10,7 +10,7 @@ from windlass.clock import is_future
 from windlass.objects import from_label_selector, is_being_deleted, labels_of
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.last_good import LastGood, last_good
-from windlass_backups.names import FINISHED, Phase, phase_of
+from windlass_backups.names import FINISHED, Phase, phase_of, schedule_of
 from windlass_backups.ordering import order_of, time_of
 
 View = TypeVar("View", bound=ObjView)
@@ -68,7 +68,7 @@ def choose_repository(backup: ObjView, namespace: ObjView, repositories: Iterabl
 
 def is_scheduled(claim: ObjView, namespace: ObjView, repository: ObjView) -> bool:
     """Return whether a repository's schedule, even a suspended one, covers a claim. None covers a short-lived one."""
-    if not repository["spec"].get("schedule") or is_short_lived(claim):
+    if not schedule_of(repository) or is_short_lived(claim):
         return False
     if not claim["spec"].get("volumeName") or is_being_deleted(claim):
         return False

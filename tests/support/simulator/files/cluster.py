@@ -55,7 +55,7 @@ def _start(cluster):
     for name in CLASSES[:2]:
         first.windlass("storage", "add", name, *cluster.server.arguments, f"--password-file={password}")
     first.windlass("storage", "add", "directory", cluster.directory.root)
-    settings = (f"--password-file={world.password}", "--keep=last=100,manual=100")
+    settings = (f"--password-file={world.password}", "--keep=last=100,manual=100", "--no-schedule")
     first.windlass("volumes", "repository", "add", "main", world.repository, *settings)
     request(first, "PATCH", REPOSITORY, {"spec": {"includeCluster": False}})  # which is not the subject, and is costly
     for machine in world.machines.values():

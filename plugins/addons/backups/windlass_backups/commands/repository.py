@@ -49,7 +49,8 @@ def _retention(context: click.Context, option: click.Parameter, texts: Sequence[
 @click.argument("name")
 @click.argument("url")
 @credential_options
-@click.option("--schedule", default="", help="When to back up, such as '@hourly'.  [default: only on request]")
+@click.option("--schedule", help="When to back up, such as '@hourly'.  [default: @daily]")
+@click.option("--no-schedule", is_flag=True, help="Back up only on request.")
 @click.option("--keep", multiple=True, callback=_retention, metavar="RULE=N", help="Retention: last=3,daily=7,...")
 @click.option(
     "-l", "--selector", multiple=True, callback=_pairs, metavar="KEY=VALUE", help="Schedule only these claims."
@@ -62,7 +63,8 @@ async def add(  # noqa: PLR0913 - one per option
     name: str,
     url: str,
     credentials: Mapping[str, str],
-    schedule: str,
+    schedule: str | None,
+    no_schedule: bool,
     keep: Mapping[str, int],
     selector: Mapping[str, str],
     timeout_seconds: float,
@@ -72,17 +74,23 @@ async def add(  # noqa: PLR0913 - one per option
     URL is a directory that every node has mounted, sftp:USER@HOST:/PATH or s3:https://HOST/BUCKET. For S3, set
     AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
     """
+    if schedule and no_schedule:
+        raise click.UsageError("--schedule cannot be combined with --no-schedule")
     options: Obj = {
-        "schedule": schedule,
         "retention": keep,
         "claimSelector": {"matchLabels": selector} if selector else None,
     }
     spec = {"url": url} | {field: value for field, value in options.items() if value}
+    if no_schedule or schedule is not None:
+        spec["schedule"] = schedule or ""
     created = await _create(client, name, spec, credentials)
     await _wait_until_ready(client, created, timeout_seconds)
     click.echo(f"backuprepository/{name} is ready")
-    if not schedule:
-        click.echo("It has no --schedule, so claims are backed up only by `windlass volumes backup`.", err=True)
+    chosen = created["spec"].get("schedule")
+    if not chosen:
+        click.echo("It has no schedule, so claims are backed up only by `windlass volumes backup`.", err=True)
+    elif not schedule:
+        click.echo(f"Claims are backed up {chosen}. For a first backup now, run `windlass volumes backup`.", err=True)
 
 
 async def _create(client: Client, name: str, spec: Obj, credentials: Mapping[str, str]) -> Obj:

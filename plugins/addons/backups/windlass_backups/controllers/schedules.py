@@ -10,7 +10,7 @@ from windlass.errors import ForbiddenError, InvalidError, NotFoundError
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.objects.schedules import Schedule
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, status_of
-from windlass_backups.names import BACKUPS, FINISHED, IMPORTED, REPOSITORIES, SCHEDULED, phase_of
+from windlass_backups.names import BACKUPS, FINISHED, IMPORTED, REPOSITORIES, SCHEDULED, phase_of, schedule_of
 from windlass_backups.state import is_scheduled
 
 MAX_PREFIX_LENGTH = 200
@@ -24,7 +24,7 @@ def due_time(repository: ObjView, schedule_field: str, last_field: str, now: dat
     last = parse_rfc3339(status_of(repository).get(last_field) or repository["metadata"]["creationTimestamp"])
     if is_future(last, now):
         return now  # the time of the last run is unknown, and a new run replaces it
-    return Schedule(spec[schedule_field], spec.get("timeZone", "")).next_after(last)
+    return Schedule(schedule_of(repository, schedule_field), spec.get("timeZone", "")).next_after(last)
 
 
 def backup_name(claim_name: str, repository_name: str, moment: datetime) -> str:
@@ -50,7 +50,7 @@ class Schedules:
     async def _reconcile(self, name: str) -> float | None:
         cluster = self._cluster
         repository = cluster.repositories.get("", name)
-        if repository is None or not repository["spec"].get("schedule") or repository["spec"].get("suspend"):
+        if repository is None or not schedule_of(repository) or repository["spec"].get("suspend"):
             return None
         if cluster.write_ban(repository):
             return None  # a takeover changes the repository's status

@@ -22,7 +22,7 @@ from windlass.kinds import (
 )
 from windlass.objects.schedules import Schedule
 from windlass_backups.kinds.tasks import object_name, status_cell
-from windlass_backups.names import REPOSITORIES, node_secret_name
+from windlass_backups.names import DEFAULT_SCHEDULE, REPOSITORIES, node_secret_name, schedule_of
 from windlass_backups.restic.locations import parse_url
 
 MAX_NAME_LENGTH = 63
@@ -60,7 +60,11 @@ class BackupRepositorySpec(ObjectSchema):
         max_length=1024,
     )
     secret_name = object_name("A Secret in kube-system with `password` and the storage's credentials.", required=True)
-    schedule = Str("When to back up, as in a CronJob. Without it, only on request.", max_length=MAX_SCHEDULE_LENGTH)
+    schedule = Str(
+        "When to back up, as in a CronJob. If it is an empty string, only on request.",
+        default=DEFAULT_SCHEDULE,
+        max_length=MAX_SCHEDULE_LENGTH,
+    )
     check_schedule = Str(
         "When to check the repository and free unused space. Backups wait meanwhile.",
         default="30 3 * * *",
@@ -132,7 +136,7 @@ class RepositoryStrategy(Strategy):
     has_generation = True
     columns = (
         Column("URL", lambda obj, _: obj["spec"]["url"], description="Where the backups are stored."),
-        Column("Schedule", lambda obj, _: obj["spec"].get("schedule") or "<none>", description="When they are taken."),
+        Column("Schedule", lambda obj, _: schedule_of(obj) or "<none>", description="When they are taken."),
         Column("Status", lambda obj, _: _state(obj), description="Ready, or what has failed."),
         Column("Checked", lambda obj, _: status_cell(obj, "lastCheckTime"), description="The last check."),
         AGE,

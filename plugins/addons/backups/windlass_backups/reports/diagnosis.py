@@ -12,7 +12,7 @@ from windlass.objects import annotations_of, find_condition
 from windlass.objects.schedules import Schedule
 from windlass_backups.builtin_objects import is_short_lived, lacks_storage
 from windlass_backups.moves.model import OLD_COPY, is_old_copy
-from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
+from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of, schedule_of
 from windlass_backups.ordering import time_of
 from windlass_backups.reports import uncovered
 from windlass_backups.state import ClaimBackups, claim_state, is_scheduled
@@ -157,9 +157,9 @@ def _created(obj: Obj) -> datetime:
 
 def _missed(repository: Obj, field: str, since: datetime, now: datetime) -> datetime | None:
     """Return the first time of a schedule after `since`, if that was a whole period or an hour ago."""
-    if not repository["spec"].get(field):
+    if not schedule_of(repository, field):
         return None
-    schedule = Schedule(repository["spec"][field], repository["spec"].get("timeZone", ""))
+    schedule = Schedule(schedule_of(repository, field), repository["spec"].get("timeZone", ""))
     due = schedule.next_after(since)
     return due if now > min(schedule.next_after(due), due + MAX_DELAY) + SLACK else None
 

@@ -81,9 +81,20 @@ def test_repository_gets_its_options_and_credentials(user, tmp_path, monkeypatch
     user.cluster.wait_for("secrets", spec["secretName"], lambda secret: not secret, namespace="kube-system")
 
 
+@pytest.mark.parametrize(("option", "schedule"), [("", "@daily"), ("--no-schedule", ""), ("--schedule=", "")])
+def test_repository_has_a_schedule_unless_it_is_declined(user, tmp_path, option, schedule):
+    done = add_repository(user, tmp_path, f"new /path {option}")
+    spec = user.cluster.get("backuprepositories", "new")["spec"]
+    user.cluster.delete("backuprepositories", "new")
+    user.cluster.wait_for("secrets", spec["secretName"], lambda secret: not secret, namespace="kube-system")
+    assert spec["schedule"] == schedule
+    assert ("backed up @daily" if schedule else "has no schedule") in done.err
+
+
 @pytest.mark.parametrize(
     ("line", "code", "message"),
     [
+        ("new /path --schedule @daily --no-schedule", 2, "cannot be combined"),
         ("new /broken", 1, "repository new was not added: wrong password"),
         ("main /other", 1, "backuprepository/main exists"),
         ("new relative", 1, "spec.url"),

@@ -78,7 +78,7 @@ function repositoriesTable(scope) {
   const columns = [
     { title: "Name", value: (row) => row.metadata.name, cell: (row) => link(REPOSITORIES, row) },
     { title: "URL", value: (row) => row.spec.url },
-    { title: "Schedule", value: (row) => row.spec.schedule ?? "none" },
+    { title: "Schedule", value: (row) => (row.spec.schedule ?? "@daily") || "none" },
     {
       title: "Checked",
       value: (row) => row.status?.lastCheckTime ?? "",

@@ -13,18 +13,26 @@ from windlass.store.interface import SkipsUnreadable, Store
 from windlass.store.urgency import KeepsReserve
 
 if TYPE_CHECKING:
+    from windlass.store.backup.local import LocalBackups
     from windlass.store.backup.schedule import ScheduledBackups
 
 NAMED_KEYS = 5
 
 
 class StoreStatus(Collector):
-    """Collects what is wrong with the store, its objects and its scheduled backups."""
+    """Collects what is wrong with the store, its objects and its backups."""
 
-    def __init__(self, store: Store, cache: WatchCache, backups: "ScheduledBackups | None" = None) -> None:
+    def __init__(
+        self,
+        store: Store,
+        cache: WatchCache,
+        backups: "ScheduledBackups | None" = None,
+        local: "LocalBackups | None" = None,
+    ) -> None:
         self._store = store
         self._cache = cache
         self._backups = backups
+        self._local = local
         self.is_opening = False
         self.opening_error = ""
         """Why the latest attempt to open the store failed, or ''."""
@@ -44,6 +52,8 @@ class StoreStatus(Collector):
         if keys := self._unreadable_keys():
             named = ", ".join(map(repr, keys[:NAMED_KEYS])) + (", ..." if len(keys) > NAMED_KEYS else "")
             yield f"unreadable objects in the store, which the API does not serve ({len(keys)}): {named}"
+        if self._local is not None and self._local.error:
+            yield f"the backup in the data directory failed: {self._local.error}"
         if self._backups is not None and self._backups.error:
             yield f"the scheduled backup failed: {self._backups.error}"
         if self._backups is not None:

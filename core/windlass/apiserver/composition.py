@@ -17,7 +17,7 @@ from windlass.apiserver.controllers.retention import Retention
 from windlass.apiserver.controllers.unserved_objects import UnservedObjects
 from windlass.apiserver.lifespan import Lifespan, OnUnusable, Opening, Task
 from windlass.apiserver.options import ServerOptions
-from windlass.apiserver.storage import follow_identity, open_store, scheduled_backups
+from windlass.apiserver.storage import follow_identity, local_backups, open_store, scheduled_backups
 from windlass.clock import Clock
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
@@ -47,7 +47,8 @@ def compose(
     store = _store(options, plugins)
     cache = WatchCache(store, scheme, clock)
     backups = scheduled_backups(store, options, plugins, clock)
-    status = StoreStatus(store, cache, backups)
+    local = local_backups(store, options, plugins, clock)
+    status = StoreStatus(store, cache, backups, local)
     pki = options.data_dir / "pki"
     identities = {
         "token_file": options.token_file,
@@ -73,11 +74,13 @@ def compose(
     controllers: list[Task] = [UnservedObjects(backend).run, Retention(backend).run]
     if backups:
         controllers.append(backups.run)
+    if local:
+        controllers.append(local.run)
     reports = PluginReports(backend, plugins, _instance(options, config))
     controllers += [reports.publish, reports.expire]
     if not options.store.startswith("memory"):
         controllers.append(partial(follow_identity, store, cache, pki, clock, on_unusable))
-    opening = Opening(partial(open_store, store, options), status, on_unusable)
+    opening = Opening(partial(open_store, store, options), status, on_unusable, local.finish if local else None)
     server.app.add_middleware(Lifespan(server, opening, controllers, on_startup))
     check_safeguards(plugins.records)  # most plugins import their code only when a hook is called
     return server.app

@@ -34,11 +34,12 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Opening:
-    """How the store is opened, and where failures are reported."""
+    """How the store is opened, where failures are reported, and what runs last before it is closed."""
 
     open_store: Callable[[], Awaitable[None]]
     status: StoreStatus
     on_unusable: OnUnusable = lambda _: None
+    before_close: Task | None = None
 
 
 def server_controllers(server: Server) -> list[Owned[Controller]]:
@@ -107,7 +108,11 @@ class Lifespan:
         for task in reversed(self._running):
             task.cancel()
             await asyncio.wait((task,))
-        await self._store.close()
+        try:
+            if self._opening.before_close is not None:
+                await self._opening.before_close()
+        finally:
+            await self._store.close()
 
     async def _once_synced(self, run: Task) -> None:
         await self._cache.wait_synced()

@@ -14,6 +14,7 @@ from windlass.errors import ConfigError, StoreUnavailableError, UnknownOutcomeEr
 from windlass.logs import get_logger
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.restoring import rules_of
+from windlass.store.backup.local import LocalBackups
 from windlass.store.backup.transfer import check_restore_finished
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.config import SECTION
@@ -89,6 +90,13 @@ async def follow_identity(
                 claimed = identity
             except (StoreUnavailableError, UnknownOutcomeError) as error:  # the next pass repeats it
                 log.warning("identity_not_recorded", error=str(error))
+
+
+def local_backups(store: Store, options: ServerOptions, plugins: PluginManager, clock: Clock) -> LocalBackups | None:
+    """Return the backups in the data directory, or None if the store keeps nothing or they are turned off."""
+    if options.store.partition("://")[0] == "memory" or not plugins.section(SECTION).get("local_backups", True):
+        return None
+    return LocalBackups(store, clock, options.data_dir)
 
 
 def scheduled_backups(

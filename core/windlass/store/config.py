@@ -86,6 +86,12 @@ class StoresSchema(Schema):
         ZooKeeperSchema,
         metadata={"description": "The connection to [ZooKeeper](../operate/high_availability.md#zookeeper)."},
     )
+    local_backups = fields.Boolean(
+        metadata={
+            "description": "Keep [backups in the data directory](../operate/backups.md#automatic-backups).",
+            "default": "`true`",
+        }
+    )
     backup = fields.Nested(
         BackupSchema,
         metadata={

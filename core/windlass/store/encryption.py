@@ -21,6 +21,12 @@ SECRETS = "core/secrets/"
 ENCRYPTED = b"\x01"
 """First byte of an encrypted value. Others are JSON: Secrets of a store without credentials, or of older releases."""
 NONCE_BYTES = 12
+KEY_FILE = "state.key"
+"""The key of a SQLite store, and of the backups in the data directory.
+
+It is outside `pki/`, which restores and rotations replace.
+"""
+MIN_KEY_CHARACTERS = 32
 
 
 class UndecryptableError(ValueError):

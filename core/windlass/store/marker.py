@@ -62,9 +62,12 @@ class StoreMarker:
             raise self._lost(f"the store ({self._name}) is empty", "Check --store")
 
     def _lost(self, problem: str, remedy: str) -> UnusableStoreError:
+        from windlass.store.backup.local_files import restore_command  # noqa: PLC0415 - only for this error
+
         return UnusableStoreError(
-            f"{problem}, but this data directory has a cluster. {remedy}, or restore a backup with `windlass restore "
-            f"FILE --force`. To start an empty cluster instead, which removes all containers, delete {self._path}"
+            f"{problem}, but this data directory has a cluster. {remedy}, or restore a backup with "
+            f"`{restore_command(self._path.parent)}`. "
+            f"To start an empty cluster instead, which removes all containers, delete {self._path}"
         )
 
 

@@ -7,7 +7,6 @@ minute.
 """
 
 import asyncio
-import fcntl
 import os
 from collections.abc import Sequence
 from contextlib import suppress
@@ -19,12 +18,12 @@ import orjson
 
 from windlass.clock import Clock, is_future
 from windlass.errors import BackupError, WindlassError
-from windlass.files import make_directories
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass.plugin.restoring import collect_files
 from windlass.store.backup.encryption import read_passphrase
 from windlass.store.backup.files import collect_keys, save_backup
+from windlass.store.backup.locking import lock_directory
 from windlass.store.interface import Store
 
 NAME = "windlass-%Y%m%dT%H%M%SZ.backup"
@@ -98,7 +97,7 @@ class ScheduledBackups:
         if self._waiting_since is None:
             self._waiting_since = self._clock.monotonic()
         try:
-            lock = await asyncio.to_thread(self._lock)
+            lock = await asyncio.to_thread(lock_directory, self._directory)
             if lock is None:
                 await self._scan_directory(self._clock.now())
                 if not self.is_current:
@@ -139,19 +138,6 @@ class ScheduledBackups:
         self.newest_timestamp = int(now.timestamp())
         log.info("scheduled_backup_written", path=str(path), objects=summary.objects)
         await asyncio.to_thread(self._prune, [*(old for _, old in existing), path])
-
-    def _lock(self) -> int | None:
-        """Return a descriptor that holds the directory's lock, or None if another process has it."""
-        make_directories(self._directory)
-        descriptor = os.open(self._directory / ".windlass.lock", os.O_WRONLY | os.O_CREAT, 0o600)
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:
-            os.close(descriptor)
-            if isinstance(error, BlockingIOError):
-                return None
-            raise
-        return descriptor
 
     def _existing(self) -> list[tuple[datetime, Path]]:
         """Return the scheduled backups, oldest first."""

@@ -8,15 +8,10 @@ import sqlite3
 from pathlib import Path
 
 from windlass.errors import CorruptStoreError, UnusableStoreError
-from windlass.store.encryption import SECRETS, Cipher, UndecryptableError, own_credentials
+from windlass.store.backup.local_files import restore_command
+from windlass.store.encryption import KEY_FILE, MIN_KEY_CHARACTERS, SECRETS, Cipher, UndecryptableError, own_credentials
 from windlass.store.sqlite.database import FORMAT_VERSION
 
-KEY_FILE = "state.key"
-"""It is outside `pki/`, which restores and rotations replace.
-
-Backups do not need it, because they read through the store.
-"""
-MIN_KEY_CHARACTERS = 32
 _MARK = f"""
 CREATE TABLE encryption (proof BLOB NOT NULL);
 CREATE TRIGGER encrypted BEFORE INSERT ON compaction BEGIN
@@ -49,12 +44,15 @@ def cipher_of(connection: sqlite3.Connection, path: Path) -> Cipher | None:
     if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'encryption'").fetchone() is None:
         return None
     key_file = path.with_name(KEY_FILE)
-    advice = "Put the key back. If it is lost, restore a backup with `windlass restore FILE --force`"
     if not os.path.lexists(key_file):
-        raise CorruptStoreError(f"the Secrets in {path} are encrypted, but {key_file} is missing. {advice}")
+        raise CorruptStoreError(f"the Secrets in {path} are encrypted, but {key_file} is missing. {_advice(path)}")
     cipher = load_key(key_file)
     try:
         cipher.decrypt(SECRETS, connection.execute("SELECT proof FROM encryption").fetchone()[0])
     except UndecryptableError:
-        raise CorruptStoreError(f"{key_file} is not the key to the Secrets in {path}. {advice}") from None
+        raise CorruptStoreError(f"{key_file} is not the key to the Secrets in {path}. {_advice(path)}") from None
     return cipher
+
+
+def _advice(path: Path) -> str:
+    return f"Put the key back. If it is lost, restore a backup with `{restore_command(path.parent)}`"

@@ -10,8 +10,10 @@ from pathlib import Path
 
 from windlass.errors import CorruptStoreError, StoreUnavailableError, UnusableStoreError
 from windlass.files import sync_directory
+from windlass.store.backup.local_files import restore_command
+from windlass.store.encryption import KEY_FILE
 from windlass.store.sqlite import database
-from windlass.store.sqlite.encryption import KEY_FILE, load_key, mark_encrypted
+from windlass.store.sqlite.encryption import load_key, mark_encrypted
 from windlass.store.sqlite.layout import convert_layout
 from windlass.store.sqlite.spare_files import SpareFiles
 
@@ -20,9 +22,6 @@ SUFFIXES = ("-wal", "-shm", "-journal", "")
 """The suffixes of a database's files."""
 TABLES = frozenset({"objects", "changes", "compaction"})
 LOCK_RETRY_SECONDS = 0.001
-RESTORE_ADVICE = (
-    "Restore a backup with `windlass restore FILE --force`, which keeps the damaged file under another name"
-)
 
 
 @contextmanager
@@ -154,4 +153,5 @@ def _check(connection: sqlite3.Connection, path: Path, *, verify: bool) -> None:
 
 
 def _corrupt(path: Path, problem: str) -> CorruptStoreError:
-    return CorruptStoreError(f"{path} {problem}. {RESTORE_ADVICE}")
+    advice = f"Restore a backup with `{restore_command(path.parent)}`, which keeps the damaged file under another name"
+    return CorruptStoreError(f"{path} {problem}. {advice}")

@@ -25,6 +25,7 @@ from windlass.client.failover import SELECTOR, servers_of
 from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.interfaces.authn import NODE_PREFIX
 from windlass.serving.api_servers import MEMORY, remembered_servers
+from windlass.store.backup import local_files
 from windlass.store.marker import MARKER_FILE
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_auth.ingress import INGRESS_NODE_ROLE
@@ -161,11 +162,12 @@ def restart_as_worker(worker: Cluster, data_dir: DataDir, processes: ProcessTabl
 
 
 def delete_keys(worker: Cluster, data_dir: DataDir) -> None:
-    """Delete the keys, credentials and ZooKeeper data that only a control plane has.
+    """Delete the keys, credentials, backups and ZooKeeper data that only a control plane has.
 
     The CA's key is deleted last, because `has_keys` recognizes an unfinished demotion by it.
     """
     MemberDir(data_dir).delete()
+    _delete(data_dir.root / local_files.DIRECTORY)
     kept = {"ca.crt", CA_KEY, f"{worker.user}.crt", f"{worker.user}.key"}
     keys = [path for path in data_dir.pki.iterdir() if path.name not in kept]
     kubeconfigs = map(data_dir.kubeconfig, ("admin", "manager", "ingress"))

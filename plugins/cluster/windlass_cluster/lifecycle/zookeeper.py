@@ -10,9 +10,12 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.identities import certificate_seconds
 from windlass.cli.local.preflight import default_node_name, is_port_free
 from windlass.cli.local.processes.records import KEEPER_MODULE, ZOOKEEPER
-from windlass.cli.local.ready import wait_until
+from windlass.cli.local.ready import NotReadyError, wait_until
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError, StoreUnavailableError
+from windlass.store.backup.local_files import restore_command
+from windlass.store.managed import MANAGED
+from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper import jvm
@@ -77,7 +80,13 @@ def start_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -
     member_dir.issue_certificate(address, certificate_seconds(cluster))
     is_confirmed = _confirm_membership(member_dir, cluster)
     _start_keeper(member_dir, processes)
-    _wait_until_serving(member_dir, processes)
+    try:
+        _wait_until_serving(member_dir, processes)
+    except NotReadyError as error:
+        if member_dir.peers or not StoreMarker(data_dir.root, MANAGED).is_set:
+            raise
+        advice = f"If ZooKeeper's files are damaged, restore a backup with `{restore_command(data_dir.root)}`"
+        raise NotReadyError(f"{error}\n{advice}") from error
     if not is_confirmed:  # a removed member follows the leader too
         _confirm_membership(member_dir, cluster)
 

@@ -19,10 +19,10 @@ from windlass.clock import SystemClock, rfc3339
 from windlass.errors import BackupError, CorruptStoreError, UnusableStoreError
 from windlass.plugin.interfaces.stored_objects import StoredObjects
 from windlass.store.backup.transfer import COPY_AT, PAGE, UNFINISHED
-from windlass.store.encryption import SECRETS, UndecryptableError
+from windlass.store.encryption import KEY_FILE, SECRETS, UndecryptableError
 from windlass.store.interface import SkipsUnreadable, Store
 from windlass.store.managed import MANAGED
-from windlass.store.sqlite.encryption import KEY_FILE, load_key
+from windlass.store.sqlite.encryption import load_key
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.restoring.contents import Objects, encode_backup, is_readable
 from windlass_cluster.store.access import StoreAccess

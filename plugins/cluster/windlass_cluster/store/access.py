@@ -17,6 +17,7 @@ from windlass.errors import ConfigError, UnusableStoreError
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
 from windlass.serving.api_servers import MEMORY, remembered_servers
+from windlass.store.backup.local_files import restore_command
 from windlass.store.interface import Store
 from windlass.store.managed import MANAGED
 from windlass.store.marker import StoreMarker
@@ -66,7 +67,8 @@ class StoreAccess:
         if self.url.partition("://")[0] == "sqlite" and not self.data_dir.database.exists():
             if self.data_dir.cluster_file.exists():
                 raise UnusableStoreError(
-                    f"{self.data_dir.database} is missing. Put the file back, or run `windlass restore FILE`"
+                    f"{self.data_dir.database} is missing. Put the file back, or run "
+                    f"`{restore_command(self.data_dir.root)}`"
                 )
             raise ConfigError(f"no cluster in {self.data_dir.root}; specify the store with --store")
 

@@ -17,9 +17,9 @@ from windlass.cli.local.output import report
 from windlass.errors import StoreUnavailableError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.store.backup import encryption as backups
-from windlass.store.encryption import SECRETS, Cipher, UndecryptableError
+from windlass.store.encryption import KEY_FILE, SECRETS, Cipher, UndecryptableError
 from windlass.store.sqlite.database import FORMAT_VERSION
-from windlass.store.sqlite.encryption import KEY_FILE, cipher_of, load_key, mark_encrypted
+from windlass.store.sqlite.encryption import cipher_of, load_key, mark_encrypted
 from windlass.store.sqlite.file import open_database
 from windlass.store.sqlite.spare_files import SpareFiles
 

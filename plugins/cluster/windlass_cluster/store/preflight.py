@@ -6,6 +6,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
 from windlass.errors import StoreUnavailableError, UnusableStoreError, WindlassError
 from windlass.plugin.interfaces.prerequisites import Level
+from windlass.store.backup.local_files import restore_command
 from windlass.store.marker import MARKER_FILE, StoreMarker
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import check_member
@@ -33,7 +34,7 @@ def _check_member_not_lost(data_dir: DataDir, marker: StoreMarker) -> None:
         raise UnusableStoreError(
             f"the ZooKeeper member in {member_dir.directory} is missing, but this data directory has a cluster. "
             "If other control planes run, remove this machine there and join it again. "
-            "Otherwise restore a backup with `windlass restore FILE`. "
+            f"Otherwise restore a backup with `{restore_command(data_dir.root)}`. "
             f"To start an empty cluster instead, which removes all containers, delete {data_dir.root / MARKER_FILE}"
         )
 

@@ -14,6 +14,7 @@ from windlass.errors import ConfigError
 from windlass.plugin.loading.config import validate_section
 from windlass.store.backup import encryption
 from windlass.store.backup.files import open_backup
+from windlass.store.backup.locking import lock_directory
 from windlass.store.backup.schedule import HUNG_SECONDS, WRITER, BackupSchedule, ScheduledBackups
 from windlass.store.backup.transfer import verify
 from windlass.store.memory import MemoryStore
@@ -115,7 +116,7 @@ async def test_another_process_s_attempt_ends_a_failure_only_if_it_succeeds(tmp_
     clock = FakeClock()
     backups = scheduled(tmp_path, clock, passphrase_file=str(tmp_path / "absent"))
     await backups.sync()
-    lock = backups._lock()
+    lock = lock_directory(tmp_path)
     await backups.sync()
     assert backups.error.startswith("cannot read")
     clock.move(HUNG_SECONDS)

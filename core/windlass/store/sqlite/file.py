@@ -57,8 +57,8 @@ def open_database(path: Path, *, verify: bool, convert: bool = False) -> sqlite3
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with write_lock(path):
             _create_unless_present(path)
-            SpareFiles(path).reuse_log()
-        connection = _connect(path)
+            with SpareFiles(path).reused():
+                connection = database.connect(path)
         try:
             _check(connection, path, verify=verify)
             if convert:
@@ -99,19 +99,6 @@ def move_aside(path: Path, label: str) -> Path:
             part.rename(f"{target}{suffix}")
     SpareFiles(path).remove()
     return target
-
-
-def _connect(path: Path) -> sqlite3.Connection:
-    """Connect, also on a full disk."""
-    while True:
-        try:
-            return database.connect(path)
-        except sqlite3.Error as error:
-            spare_files = SpareFiles(path)
-            if not (database.lacks_space(error) and spare_files.release_padding()):
-                raise
-            with write_lock(path):
-                spare_files.reuse_log()  # the failed connection may have deleted it
 
 
 def _create_unless_present(path: Path) -> None:

@@ -13,8 +13,9 @@ import sqlite3
 from pathlib import Path
 
 from windlass.logs import get_logger
+from windlass.store.allocation import allocate
 from windlass.store.sqlite import database
-from windlass.store.sqlite.spare_files import SpareFiles, allocate
+from windlass.store.sqlite.spare_files import SpareFiles
 from windlass.store.urgency import Urgency
 
 ROW_BYTES = 1 << 20

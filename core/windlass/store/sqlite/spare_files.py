@@ -1,40 +1,34 @@
 """Disk space for the two files that SQLite deletes when it closes a database, and needs again to open it.
 
-On a full disk, another process takes those blocks in between. So the write-ahead log has a second name, which keeps
-its blocks, and becomes the next log. That does not work for the log's index of 32 kB, which SQLite truncates whenever
-it opens the database. A padding file gives up space for it in small steps, until SQLite is the one that gets it.
+On a full disk, another process would take those blocks in between. So the write-ahead log and its index each have a
+second name, which keeps their blocks, and they become the files of the next connection.
+
+The first connection also truncates the index. On a nearly full disk, that fails the connection, or kills the process
+with SIGBUS if blocks are smaller than memory pages. There, the index is cleared in place, and has the lock of an open
+connection meanwhile. SQLite then rebuilds it as after a crash (https://sqlite.org/walformat.html).
 """
 
-import ctypes
 import errno
+import fcntl
 import os
 import shutil
-from contextlib import suppress
+import struct
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from windlass.libc import libc
+from windlass.store.allocation import allocate
 
 LOG_BYTES = 6 << 20
-"""Twice what the largest commit writes. The first 32 kB of the index cover a log of this size."""
-PADDING_BYTES = 2 << 20
-PADDING_STEP_BYTES = 64 << 10
+"""Twice what the largest commit writes."""
 LOG_HEADER_BYTES = 32
-_KEEP_SIZE = 1
-
-
-def allocate(descriptor: int, start: int, length: int) -> bool:
-    """Give a file disk blocks, without a change of its size or contents. Return False if the disk lacks the space.
-
-    A file system that cannot allocate in advance is trusted if it has the space now.
-    """
-    disk = os.fstatvfs(descriptor)
-    free_bytes = disk.f_frsize * (disk.f_bfree if os.geteuid() == 0 else disk.f_bavail)
-    if disk.f_blocks and free_bytes < length:
-        return False
-    fallocate = getattr(libc, "fallocate64", None) or getattr(libc, "fallocate", None)
-    if fallocate is None or fallocate(descriptor, _KEEP_SIZE, ctypes.c_int64(start), ctypes.c_int64(length)) == 0:
-        return True
-    return ctypes.get_errno() not in (errno.ENOSPC, errno.EDQUOT)
+INDEX_BYTES = 32 << 10
+"""The first region of the index, which covers a log of `LOG_BYTES`."""
+INDEX_IN_USE_BYTE = 128
+"""Every connection has a shared lock on this byte of the index."""
+NEARLY_FULL_BYTES = 8 << 20
+_index_descriptors: dict[tuple[int, int], int] = {}
+"""By device and inode. They stay open, because closing one would drop SQLite's locks on the file."""
 
 
 class SpareFiles:
@@ -43,46 +37,79 @@ class SpareFiles:
     def __init__(self, database: Path) -> None:
         database = database.resolve()  # SQLite keeps its files beside the target of a link
         self._log = Path(f"{database}-wal")
+        self._index = Path(f"{database}-shm")
         self._directory = database.with_name(f".{database.name}.reserve")
         self._kept_log = self._directory / "log"
-        self._padding = self._directory / "padding"
+        self._kept_index = self._directory / "index"
 
     def fill(self) -> bool:
         """Set the space aside, while the database is open. Return whether the disk had it. Raises OSError."""
-        self._directory.mkdir(mode=0o700, exist_ok=True)
         with self._log.open("r+b") as log:  # SQLite has no locks on this file, which closing it would drop
-            has_log = allocate(log.fileno(), 0, LOG_BYTES)
-        if not (self._kept_log.exists() and self._kept_log.samefile(self._log)):
-            self._kept_log.unlink(missing_ok=True)
-            os.link(self._log, self._kept_log)
-        self._padding.touch(0o600)
-        with self._padding.open("r+b") as padding:
-            has_padding = allocate(padding.fileno(), 0, PADDING_BYTES)
-            if has_padding:
-                padding.truncate(PADDING_BYTES)
-        return has_log and has_padding
+            is_allocated = allocate(log.fileno(), 0, LOG_BYTES)
+        self._directory.mkdir(mode=0o700, exist_ok=True)
+        for path, kept in ((self._log, self._kept_log), (self._index, self._kept_index)):
+            if not (kept.exists() and kept.samefile(path)):
+                kept.unlink(missing_ok=True)
+                os.link(path, kept)
+        return is_allocated
 
-    def reuse_log(self) -> None:
-        """Give a closed database the blocks of its last log, as an empty log. Call it under the write lock."""
-        with suppress(OSError):  # SQLite then creates one
-            if self._log.exists() or self._kept_log.stat().st_nlink > 1:
-                return
-            # SQLite ignores a log without a header. The old frames must not be replayed, also after a power failure.
-            with self._kept_log.open("r+b", buffering=0) as log:
-                log.write(bytes(LOG_HEADER_BYTES))
-                os.fsync(log.fileno())
-            os.link(self._kept_log, self._log)
+    @contextmanager
+    def reused(self) -> Iterator[None]:
+        """Give the kept blocks to a connection that is opened in the context. Call it under the write lock.
 
-    def release_padding(self) -> bool:
-        """Free a little space. Return False if there is none left."""
+        Raises OSError if there is no space for the index.
+        """
+        _reuse(self._kept_log, self._log, LOG_HEADER_BYTES)
+        _reuse(self._kept_index, self._index, INDEX_BYTES)
+        if not hasattr(fcntl, "F_OFD_SETLK") or shutil.disk_usage(self._index.parent).free >= NEARLY_FULL_BYTES:
+            yield
+            return
+        descriptor = _lasting_descriptor(self._index)
         try:
-            size = self._padding.stat().st_size
-            os.truncate(self._padding, max(size - PADDING_STEP_BYTES, 0))
-        except OSError:
-            return False
-        return size > 0
+            if _lock_index(descriptor, fcntl.F_WRLCK):  # no connection uses it
+                _clear(descriptor, INDEX_BYTES)
+                _lock_index(descriptor, fcntl.F_RDLCK)
+            yield
+        finally:
+            _lock_index(descriptor, fcntl.F_UNLCK)
 
     def remove(self) -> None:
         """Delete the files, when the database is replaced: the old log has parts of its former contents."""
         with suppress(FileNotFoundError):
             shutil.rmtree(self._directory)
+
+
+def _reuse(kept: Path, path: Path, header_bytes: int) -> None:
+    """Give a file that SQLite has deleted its name again. Without its header, SQLite ignores its contents."""
+    with suppress(OSError):  # SQLite then creates one
+        if path.exists() or kept.stat().st_nlink > 1:
+            return
+        with kept.open("r+b") as file:
+            _clear(file.fileno(), header_bytes)
+            os.fsync(file.fileno())  # an old log must not be replayed, also after a power failure
+        os.link(kept, path)
+
+
+def _clear(descriptor: int, length: int) -> None:
+    if os.pwrite(descriptor, bytes(length), 0) < length:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def _lasting_descriptor(path: Path) -> int:
+    with suppress(FileNotFoundError, KeyError):
+        found = path.stat()
+        return _index_descriptors[found.st_dev, found.st_ino]
+    descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+    opened = os.fstat(descriptor)
+    _index_descriptors[opened.st_dev, opened.st_ino] = descriptor
+    return descriptor
+
+
+def _lock_index(descriptor: int, lock_type: int) -> bool:
+    """Set a lock that belongs to the descriptor, so that it conflicts with this process's connections too."""
+    flock = struct.pack("hhqqi4x", lock_type, os.SEEK_SET, INDEX_IN_USE_BYTE, 1, 0)
+    try:
+        fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, flock)
+    except BlockingIOError:
+        return False
+    return True

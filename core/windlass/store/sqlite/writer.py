@@ -23,7 +23,7 @@ from windlass.store.urgency import Urgency, urgency_of
 
 CHECKPOINT_BYTES = 512 * 1024
 """A checkpoint runs after this many bytes of values. It takes a few milliseconds, while the loop sends responses."""
-MIN_CHANGE_BYTES = 512
+MIN_CHANGE_BYTES = 768
 """What a smaller value counts as, because it writes whole pages all the same."""
 COMPACT_EVERY = 20_000
 COMPACT_EVERY_BYTES = 8 << 20

@@ -4,6 +4,7 @@ import asyncio
 import os
 import sqlite3
 import subprocess
+import sys
 import threading
 from contextlib import closing, contextmanager, suppress
 
@@ -17,19 +18,31 @@ from windlass.store.sqlite import SqliteStore, committer, reserve
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
 PODS = "/api/v1/namespaces/default/pods"
 LEASE = "coordination.k8s.io/leases/kube-node-lease/node1"
+CREATE = """
+import asyncio, os, pathlib, sys
+from windlass.store.sqlite import SqliteStore
+
+async def create(path, key, is_killed):
+    store = SqliteStore(pathlib.Path(path), reserve=True)
+    await store.start()
+    await store.create(key, b"{}")
+    if is_killed:
+        os._exit(0)
+    await store.close()
+
+asyncio.run(create(*sys.argv[1:]))
+"""
 pytestmark = pytest.mark.root
 
 
-@pytest.fixture(params=["tmpfs", "ext4"])
-def disk(request, tmp_path, monkeypatch):
+@pytest.fixture
+def disk(tmp_path, monkeypatch):
+    """Has blocks that are smaller than memory pages, as small ext4 disks do by default."""
     monkeypatch.setattr(committer, "FIRST_MAINTENANCE_SECONDS", 0)
     path = tmp_path / "disk"
     path.mkdir()
-    if request.param == "tmpfs":
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", path], check=True)
-    else:
-        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", tmp_path / "image", "64M"], check=True)
-        subprocess.run(["mount", "-o", "loop", tmp_path / "image", path], check=True)
+    subprocess.run(["mkfs.ext4", "-q", "-b", "1024", tmp_path / "image", "64M"], check=True)
+    subprocess.run(["mount", "-o", "loop", tmp_path / "image", path], check=True)
     yield path
     subprocess.run(["umount", "--lazy", path], check=True)
 
@@ -134,3 +147,16 @@ async def test_the_reserve_outlasts_any_number_of_writes_and_is_refilled(disk, s
     await store.close()
     with closing(sqlite3.connect(disk / "state.db")) as connection:
         assert connection.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_a_store_opens_without_any_new_block(disk, is_killed):
+    store = SqliteStore(disk / "state.db", reserve=True)
+    await store.start()
+    await eventually(lambda: has_reserve(disk))
+    await store.close()
+    with flooded(disk):
+        for number in range(3):
+            subprocess.run([sys.executable, "-c", CREATE, disk / "state.db", str(number), "x" * is_killed], check=True)
+    with closing(sqlite3.connect(disk / "state.db")) as connection:
+        assert connection.execute("SELECT key FROM objects").fetchall() == [("0",), ("1",), ("2",)]

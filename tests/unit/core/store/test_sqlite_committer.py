@@ -65,7 +65,7 @@ async def test_closing_finishes_the_queued_commits(committer):
         ({}, [0, 0, 0, 0]),
         ({"COMPACT_EVERY": 2, "KEEP_CHANGES": 1}, [0, 1, 1, 3]),
         ({"KEEP_SECONDS": 0}, [0, 1, 2, 3]),
-        ({"COMPACT_EVERY_BYTES": 1024, "KEEP_BYTES": 2}, [0, 1, 1, 3]),
+        ({"COMPACT_EVERY_BYTES": 2 * writer.MIN_CHANGE_BYTES, "KEEP_BYTES": 2}, [0, 1, 1, 3]),
     ],
 )
 async def test_history_is_compacted_by_count_age_and_size(committer, connection, monkeypatch, limits, compacted):

@@ -2,6 +2,7 @@
 
 import asyncio
 import sqlite3
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -16,6 +17,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 FORMAT = 1
 HUNG_SECONDS = 120
+OPENING_BYTES = 256 << 10
 SCHEMA = f"""
 PRAGMA auto_vacuum = FULL;
 PRAGMA journal_mode = WAL;
@@ -124,9 +126,15 @@ class Database(SqliteFile):
 
     def _open(self) -> sqlite3.Connection:
         self.path.parent.mkdir(mode=0o700, exist_ok=True)
+        self._check_space()
         with self._opening(isolation_level=None) as connection:
             (version,) = connection.execute("PRAGMA user_version").fetchone()
             if version > FORMAT:
                 raise UnavailableError(f"the history in {self.path} has the format {version}; upgrade Windlass")
             connection.executescript(SETTINGS if version else SETTINGS + SCHEMA)
         return connection
+
+    def _check_space(self) -> None:
+        """Raise OSError on a full disk, where SQLite's mapped index could kill the API server with SIGBUS."""
+        with tempfile.TemporaryFile(dir=self.path.parent) as probe:
+            probe.write(bytes(OPENING_BYTES))

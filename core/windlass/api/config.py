@@ -6,7 +6,7 @@ from windlass.certificates import LIFETIME_SECONDS
 from windlass.parts import PARTS
 
 MAX_WATCHES = 10_000
-SHARED_WATCHES = 1500
+SHARED_WATCHES = 1200
 """With `up --single-process`, which also allows fewer connections."""
 
 

@@ -27,7 +27,7 @@ BUFFER_BYTES = 256 << 20
 """For the requests that are being received or served and the responses that are not yet read, together."""
 # The same three with `up --single-process`, which is for small machines. A TLS connection with a request takes 80 kB.
 SHARED_UNAUTHENTICATED = 256
-SHARED_AUTHENTICATED = 1800
+SHARED_AUTHENTICATED = 1500
 SHARED_BUFFER_BYTES = 64 << 20
 SMALL_BYTES = 16 << 10
 """Smaller buffers are not counted: an open TLS connection costs more than this anyway."""

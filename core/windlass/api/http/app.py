@@ -20,6 +20,7 @@ from windlass.api.http.connection import Connection
 from windlass.api.http.context import APP
 from windlass.api.http.errors import handle_error
 from windlass.api.http.media import MediaRequest
+from windlass.api.http.parsed_bodies import ParsedBodies
 from windlass.api.http.paths import parse_path
 from windlass.api.http.response import JSON
 from windlass.api.http.streams import NO_WEBSOCKET, Handshake
@@ -38,6 +39,7 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
         self.prefixes: set[str] = set()
         """The first path segment of every route."""
         self.turns = turns
+        self.parsed_bodies = ParsedBodies()
         self._max_body_bytes = config.max_body_bytes
         dumps = partial(orjson.dumps, option=orjson.OPT_NON_STR_KEYS)
         self.resp_options.media_handlers[JSON] = falcon.media.JSONHandler(dumps=dumps)
@@ -71,6 +73,8 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
         finally:
             del connection.send  # that of a handshake refers to the connection, which would be a cycle
             connection.occupy(None)
+            if connection.reservation is not None:
+                self.parsed_bodies.release(*connection.reservation)
             if connection.ticket is not None:
                 connection.ticket.close()
             on_end = connection.on_end

@@ -7,7 +7,9 @@ import orjson
 
 from windlass.aio.fairness import is_large, offload
 from windlass.api.http.connection import Connection
+from windlass.api.http.context import APP
 from windlass.api.http.negotiation import YAML_TYPES, check_readable, media_type_of
+from windlass.api.http.parsed_bodies import SMALL_BYTES
 from windlass.api.http.request import ApiRequest
 from windlass.apimachinery import protobuf
 from windlass.apimachinery.parsing.jsonparse import parse_object
@@ -43,7 +45,7 @@ async def read_body(request: ApiRequest) -> Body:
     raw = await read_bytes(request)
     if not raw.strip():
         raise BadRequestError("the request body is empty")
-    return await parse(raw, media_type)
+    return await parse(request, raw, media_type)
 
 
 async def read_optional(request: ApiRequest) -> Any:
@@ -53,11 +55,13 @@ async def read_optional(request: ApiRequest) -> Any:
     if raw.strip() in (b"", b"null"):
         return None
     check_readable(media_type)
-    return (await parse(raw, media_type)).value
+    return (await parse(request, raw, media_type)).value
 
 
-async def parse(raw: bytes, media_type: str = "") -> Body:
-    """Parse bytes of a media type, JSON by default. Raises 400 with the position of the error."""
+async def parse(request: ApiRequest, raw: bytes, media_type: str = "") -> Body:
+    """Parse a request's body of a media type, JSON by default. Raises 400 with the position of the error."""
+    if len(raw) > SMALL_BYTES:
+        await _reserve(request, len(raw))
     if media_type == protobuf.MEDIA_TYPE:
         return await offload(_parse_protobuf, raw, when=len(raw) > LARGE_PROTOBUF_BYTES)
     if media_type in YAML_TYPES:
@@ -66,6 +70,13 @@ async def parse(raw: bytes, media_type: str = "") -> Body:
     large = is_large(raw)
     parsed = await offload(parse_object, raw) if large else parse_object(raw)
     return Body(parsed.value, tuple(parsed.duplicates), large)
+
+
+async def _reserve(request: ApiRequest, size: int) -> None:
+    context = request.context
+    if context.parent is None and request.connection.reservation is None:  # a subrequest could wait for its parent
+        await request.scope[APP].parsed_bodies.reserve(context.user.name, size)
+        request.connection.reservation = (context.user.name, size)
 
 
 def _parse_protobuf(raw: bytes) -> Body:

@@ -41,6 +41,7 @@ class Connection:
         "limit",
         "on_close",
         "on_end",
+        "reservation",
         "send",
         "session",
         "ticket",
@@ -53,6 +54,8 @@ class Connection:
         self.on_close: Callable[[], Awaitable[None]] | None = None
         self.on_end: Callable[[], None] | None = None
         """Called when the request ends, even if it is cancelled. The audit log sets it."""
+        self.reservation: tuple[str, int] | None = None
+        """The user and the size with which the body counts in `ParsedBodies`."""
         self.session: Any = None
         """Runs the WebSocket once its handshake is accepted."""
         self.ticket: Ticket | None = None

@@ -38,7 +38,7 @@ class MediaRequest(ApiRequest):
         if media_type == APPLY_PATCH and not raw.lstrip().startswith(b"{"):
             media_type = YAML_TYPES[0]
         try:
-            return (await parse(raw, media_type)).value
+            return (await parse(self, raw, media_type)).value
         except BadRequestError as error:
             raise falcon.MediaMalformedError(media_type or "JSON") from error
 

@@ -262,7 +262,7 @@ class ResourceHandler:
         raw = await read_bytes(request)
         if not raw.strip():
             raise BadRequestError("the request body is empty")
-        body = await parse(raw, YAML if applies and not raw.lstrip().startswith(b"{") else "")
+        body = await parse(request, raw, YAML if applies and not raw.lstrip().startswith(b"{") else "")
         if media_type == JSON_PATCH and not isinstance(body.value, list):
             raise BadRequestError("a JSON Patch must be an array of operations")
         context.large = body.large

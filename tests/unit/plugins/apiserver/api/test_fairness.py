@@ -187,7 +187,8 @@ async def test_an_object_that_cannot_be_stored_is_rejected_early(
     monkeypatch.setattr(type(builtin_scheme().by_kind("v1", "Pod").strategy), "default", None)
     response = await api.call(method, PODS + "/old" * (method == "PUT"), pod)
     assert (response.status, decode.called) == (413, decoded)
-    assert b"Pod is too large: at least " in response.body
+    reason = b"the defaults of its schema add more than " if decoded else b"at least "
+    assert b"Pod is too large: " + reason in response.body
 
 
 async def test_an_apply_that_cannot_be_stored_is_not_decoded(api, make, monkeypatch):

@@ -86,9 +86,14 @@ def limit_breach(pod: Obj, used: PodUsage) -> str:
     return ""
 
 
+def shortage_message(resource: str, available: int, floor: int) -> str:
+    """Return how the kubelet's message for an evicted pod begins."""
+    return f"The node was low on resource: {resource}. Threshold quantity: {floor}, available: {available}. "
+
+
 def eviction_message(pod: Obj, used: PodUsage, resource: str, available: int, floor: int) -> str:
     """Return the kubelet's message for an evicted pod."""
-    message = f"The node was low on resource: {resource}. Threshold quantity: {floor}, available: {available}. "
+    message = shortage_message(resource, available, floor)
     request = requested(pod, resource)
     usage = used.of(resource)
     if usage > request:

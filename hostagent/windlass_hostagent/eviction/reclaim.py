@@ -1,7 +1,7 @@
 """Reclaims disk space without evicting pods: workers' files first, then exited containers, then unused images."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Any
 
 from windlass import Obj, RuntimeDriverError
@@ -19,13 +19,15 @@ REMOVAL_SECONDS = 5.0
 log = get_logger(__name__)
 
 
-def choose_containers(containers: Sequence[ContainerStatus], pods: Sequence[Obj]) -> list[str]:
+def choose_containers(
+    containers: Sequence[ContainerStatus], pods: Sequence[Obj], evicted: Collection[str] = ()
+) -> list[str]:
     """Return the ids of the exited containers that are kept only for their logs. Pure.
 
-    These are all containers of a terminated pod. In other pods the newest attempt stays, because the status is built
-    from it.
+    These are all containers of a terminated pod, and of the `evicted` uids. In other pods the newest attempt stays,
+    because the status is built from it.
     """
-    ended = {p["metadata"]["uid"]: is_terminal(p) for p in pods}
+    ended = {p["metadata"]["uid"]: is_terminal(p) or p["metadata"]["uid"] in evicted for p in pods}
     newest: dict[tuple[str, str], int] = {}
     for container in containers:
         key = container.labels.get(LABEL_UID, ""), container.name
@@ -41,7 +43,7 @@ def choose_containers(containers: Sequence[ContainerStatus], pods: Sequence[Obj]
 
 
 class DiskReclaimer:
-    """Frees disk space for `EvictionManager`."""
+    """Frees disk space for `DiskGuard`."""
 
     def __init__(
         self,
@@ -55,7 +57,7 @@ class DiskReclaimer:
         self._runtime = runtime
         self._images = images
 
-    async def reclaim(self, wanted: int, pods: Sequence[Obj]) -> bool:
+    async def reclaim(self, wanted: int, pods: Sequence[Obj], evicted: Collection[str] = ()) -> bool:
         """Free disk space. Return whether to measure again before evicting a pod. Raises RuntimeDriverError.
 
         `pods` are this node's. The space that a container frees is known only after its removal. A failed removal is
@@ -65,14 +67,14 @@ class DiskReclaimer:
             if await contained(worker, "free_disk"):
                 return True
         containers = await self._runtime.list_containers()
-        chosen = choose_containers(containers, pods)
+        chosen = choose_containers(containers, pods, evicted)
         if self._before_removal:
             await self._before_removal([container for container in containers if container.id in chosen])
         removed = sum(await asyncio.gather(*map(self._remove, chosen)))
         if removed:
             log.info("ended_containers_removed", containers=removed)
             return True
-        return await self._images.collect(wanted) >= wanted
+        return await self._images.collect(wanted) > 0
 
     async def _remove(self, container_id: str) -> bool:
         try:

@@ -7,17 +7,25 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Obj
+from windlass_hostagent.eviction.disk.guard import DiskGuard, DiskParts
+from windlass_hostagent.eviction.disk.meter import DiskMeter
+from windlass_hostagent.eviction.disk.reserve import Reserve
 from windlass_hostagent.eviction.image_gc import ImageGarbageCollector, ImageGcPolicy
 from windlass_hostagent.eviction.manager import EvictionManager, EvictionPolicy
+from windlass_hostagent.eviction.pressure import DISK_PRESSURE
 from windlass_hostagent.eviction.reclaim import DiskReclaimer
 from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_thresholds
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.node import forecast
+from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.volumes.manager import StatusOf
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
 from windlass_hostagent.stats.collector import StatsCollector, VolumeUsageReader
 from windlass_hostagent.stats.memory_kills import MemoryKills
+from windlass_hostlib.disk_use import SpaceKeeping
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +50,12 @@ async def no_volumes() -> Mapping[str, Sequence[Obj]]:
     return {}
 
 
+def _with_own_status(pod: Obj, status_of: StatusOf) -> Obj:
+    meta = pod["metadata"]
+    status = status_of(meta["namespace"], meta["name"], meta["uid"])
+    return {**pod, "status": status} if status and not is_terminal(pod) else pod
+
+
 class NodeMaintenance:
     """Builds and starts the tasks. `pods` returns the node's pods, and `fail(uid, cause)` terminates one."""
 
@@ -55,6 +69,8 @@ class NodeMaintenance:
         volumes: VolumeUsageReader = no_volumes,
         workers: Sequence[Extension[Any]] = (),
     ) -> None:
+        self.status_of: StatusOf = lambda _namespace, _name, _uid: None
+        """Returns the status that the node has built for a pod, which a full disk may keep from the API."""
         self.stats = StatsCollector(
             node_name=context.node_name,
             data_dir=context.data_dir,
@@ -68,12 +84,28 @@ class NodeMaintenance:
         )
         self.evictions = EvictionManager(
             collector=self.stats,
-            disk=DiskReclaimer(context.runtime, self.images, workers, context.watchers.before_removal),
             policy=settings.eviction,
             clock=context.clock,
             pods=pods,
             fail=fail,
         )
+        volume_drivers = context.volumes.all_drivers() if context.volumes else []
+        parts = DiskParts(
+            self.stats,
+            DiskMeter(context, volume_drivers),
+            DiskReclaimer(context.runtime, self.images, workers, context.watchers.before_removal),
+            Reserve(context.data_dir) if context.runtime_name != SIMULATED else None,
+            [driver for driver in volume_drivers if isinstance(driver, SpaceKeeping)],
+        )
+        self.disks = DiskGuard(
+            parts,
+            policy=settings.eviction,
+            pressure=self.evictions.pressure,
+            clock=context.clock,
+            pods=lambda: [_with_own_status(pod, self.status_of) for pod in pods()],
+            fail=fail,
+        )
+        context.start_checks.append(self.disks.holds.check_start)
         self._memory_kills = MemoryKills(context, pods)
         self._watchers = context.watchers
         self._clock = context.clock
@@ -83,6 +115,10 @@ class NodeMaintenance:
     def pressure(self) -> dict[str, bool]:
         """Return the node's pressure conditions."""
         return self.evictions.pressure.conditions(self._clock.monotonic())
+
+    def explanations(self) -> dict[str, str]:
+        """Return what is known about the cause of each pressure condition."""
+        return {DISK_PRESSURE: self.disks.message}
 
     async def forecasts(self) -> dict[str, str]:
         """Return the message of each early warning, or ''. One that is not known yet is left out."""
@@ -105,3 +141,4 @@ class NodeMaintenance:
         group.create_task(self._memory_kills.run(), name="memory-kills")
         group.create_task(self.images.run(), name="image-gc")
         group.create_task(self.evictions.run(), name="eviction")
+        group.create_task(self.disks.run(), name="disks")

@@ -45,6 +45,7 @@ BY_CONTAINER = (
     "stop_container",
     "remove_container",
     "container_status",
+    "container_disk_use",
     "exec_sync",
     "exec",
     "exec_as",

@@ -55,6 +55,8 @@ class StatsCollector:
         """Samples the machine, in a thread."""
         self.is_on_demand = False
         """Whether containers are sampled only while their stats are read."""
+        self.has_sampled = asyncio.Event()
+        """Set once there is a `latest`."""
         self._node_name = node_name
         self._data_dir = data_dir
         self._runtime = runtime
@@ -107,7 +109,13 @@ class StatsCollector:
         async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
             status = await self._runtime.status()
         self._latest = await asyncio.to_thread(self.read_node, self._data_dir, status.image_filesystem, containers)
+        self.has_sampled.set()
         return self._latest
+
+    async def sample_machine_now(self) -> NodeSample:
+        """Sample the machine without its containers, and without waiting for the runtime. Raises OSError."""
+        image_filesystem = self._latest.imagefs.path if self._latest else ""
+        return await asyncio.to_thread(self.read_node, self._data_dir, image_filesystem, ())
 
     async def _sample_all(self) -> NodeSample:
         async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):

@@ -8,6 +8,7 @@ from stat import S_ISDIR
 
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.cgroup_files import CGROUPS, PROC, container_groups, number_of, read_number, read_text
+from windlass_hostlib.disk_use import DiskUse
 from windlass_runtime.linux import cgroups
 
 
@@ -77,6 +78,15 @@ def tree_bytes(folder: Path) -> int:
             seen.add((info.st_dev, info.st_ino))
             total += info.st_blocks * 512
     return total
+
+
+def tree_use(folder: str) -> DiskUse:
+    """Return the bytes and inodes of a directory with all that is below it. Blocks."""
+    try:
+        used = trees.measure(folder)
+    except OSError:  # it may be removed with its container meanwhile
+        return DiskUse(folder, 0)
+    return DiskUse(folder, used.bytes, used.inodes)
 
 
 def log_bytes(path: str) -> int:

@@ -34,6 +34,7 @@ from windlass.plugin.interfaces.volume import (
     VolumeAccess,
     VolumeUsage,
 )
+from windlass_hostlib.disk_use import LocalData
 from windlass_storage import durable, moved
 from windlass_storage.binding import (
     MODE,
@@ -109,6 +110,15 @@ class LocalDriver(UnstagedDriver):
         """Measure the directory's files."""
         return await directory_usage(path)
 
+    def local_data(self) -> list[LocalData]:
+        """List the provisioned volumes."""
+        found = []
+        for reservation in (self._root / RESERVATIONS).glob("[!.]*"):
+            with suppress(FileNotFoundError):  # it was deleted meanwhile
+                name = reservation.name
+                found.append(LocalData(name, str(self._root / name), self._reserved_bytes(reservation)))
+        return found
+
     # -- provisioner
 
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
@@ -162,7 +172,7 @@ class LocalDriver(UnstagedDriver):
     def _expand(self, reservation: Path, known: int, wanted: int) -> int:
         before = max(self._reserved_bytes(reservation), known)
         if wanted > before:
-            self._check_free(wanted - before)
+            self._check_free(wanted - max(before, _used(self._root / reservation.name)))
             _write(reservation, wanted)
         return max(before, wanted)
 

@@ -329,6 +329,10 @@ class VolumeManager:
                 found.setdefault(uid, []).append(shown)
         return found
 
+    def all_drivers(self) -> list[NodeVolumeDriver]:
+        """Return the node's volume drivers."""
+        return list(self._drivers.values())
+
     def all_volumes(self) -> list[PodVolume]:
         """Return the volumes of all pods."""
         return [volume for entry in list(self._pods.values()) for volume in list(entry.volumes.values())]

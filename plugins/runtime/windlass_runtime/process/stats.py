@@ -8,8 +8,9 @@ from typing import Any
 
 from windlass import Clock
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStats, ContainerStatus
+from windlass_hostlib.disk_use import DiskUse
 from windlass_runtime.process.records import Records
-from windlass_runtime.usage import Usage, group_usage, tree_bytes
+from windlass_runtime.usage import Usage, group_usage, tree_bytes, tree_use
 
 DISK_SECONDS = 15.0
 """How long a measurement of disk usage is reused: it walks every written file."""
@@ -97,6 +98,14 @@ class StatsReader:
             size = tree_bytes(self._records.container_dir(found.id) / "scratch" / "upper")
             self._disk[found.id] = (now, size)
         return size
+
+    def disk_use(self, container_id: str) -> list[DiskUse]:
+        """Measure a container's layer and log now. The layer of the image `host` is in memory, and not found."""
+        config = self._records.summary(container_id)
+        if config is None:
+            return []
+        layer = tree_use(str(self._records.container_dir(container_id) / "scratch" / "upper"))
+        return [layer, DiskUse(config["log_path"], _log_bytes(config["log_path"], config["log_max_files"]))]
 
     def forget(self, container_id: str) -> None:
         """Drop the cached disk usage of a removed container."""

@@ -2,13 +2,16 @@
 
 import asyncio
 import base64
+import json
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from windlass import Obj, VolumeDriverError
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.unsent_writes import UnsentWrites
@@ -21,8 +24,10 @@ from windlass.plugin.interfaces.volume import (
     VolumeUsage,
 )
 from windlass.plugin.interfaces.volume_secrets import class_secret
+from windlass_hostlib.disk_use import LocalData
 from windlass_storage.binding import driver_errors, only_on_mismatch, unpublish
 from windlass_storage.remote.calls import Calls, unresponsive
+from windlass_storage.remote.filesystem.space import FLOORS
 from windlass_storage.remote.kernel_mounts import KernelService
 from windlass_storage.remote.programs import in_worker
 from windlass_storage.remote.rclone.mounts import UNSENT, RcloneService
@@ -78,6 +83,7 @@ class RemoteDriver:
         self._measurements: dict[str, _Measurement] = {}
         self._measuring: dict[str, asyncio.Lock] = {}
         self._may_have_unsent = True
+        self._floors: tuple[int, int] | None = None
 
     # -- provisioner
 
@@ -128,6 +134,8 @@ class RemoteDriver:
 
     async def _stage(self, service: Service, mount: Staging) -> None:
         is_replaced = await self._calls.on_mount(service, "stage", mount)
+        with suppress(OSError):  # the disk is full, and the spools keep the floors that they have
+            await asyncio.to_thread(self._write_floors)
         self._may_have_unsent = True
         if not is_replaced:
             return
@@ -263,7 +271,21 @@ class RemoteDriver:
         )
         return [Degradation(DegradedCondition.STORAGE, "UnsentWrites", message)]
 
+    def keep_free(self, free_bytes: int, free_inodes: int) -> None:
+        """Have the spools leave that much of the disk."""
+        self._floors = (free_bytes, free_inodes)
+        self._write_floors()
+
+    def local_data(self) -> list[LocalData]:
+        """List the spools. A mount's directory is named after its volume's handle and its PersistentVolume."""
+        spools = self._state_dir.glob("rclone/*/spool")
+        return [LocalData(spool.parent.name.rpartition("_")[2], str(spool.parent), is_spool=True) for spool in spools]
+
     # -- internals
+
+    def _write_floors(self) -> None:
+        if self._floors is not None and (self._state_dir / "rclone").exists():
+            write_atomically(self._state_dir / FLOORS, json.dumps(self._floors))
 
     async def _server_fault(self, service: Service) -> str:
         """Probe a server behind rclone, whose cache would hide a failure."""

@@ -1,50 +1,20 @@
-"""The eviction round: own limits first, images before pods, one pod at a time, conditions that do not flap."""
+"""The eviction round: own limits first, one pod at a time, conditions that do not flap."""
 
 import pytest
 from prometheus_client import REGISTRY
 
 from tests.support.pods import build_pod
-from windlass.errors import RuntimeDriverError
-from windlass.plugin.interfaces.runtime import ContainerState, ContainerStats, ContainerStatus, Image
+from windlass.plugin.interfaces.runtime import ContainerStats
 from windlass.testing.clock import FakeClock
-from windlass_hostagent.eviction.image_gc import ImageGarbageCollector, ImageGcPolicy
-from windlass_hostagent.eviction.manager import (
-    RELEASE_SECONDS,
-    TRANSITION_SECONDS,
-    EvictionManager,
-    EvictionPolicy,
-    Pressure,
-)
-from windlass_hostagent.eviction.reclaim import DiskReclaimer
+from windlass_hostagent.eviction.evictor import RELEASE_SECONDS
+from windlass_hostagent.eviction.manager import EvictionManager, EvictionPolicy
+from windlass_hostagent.eviction.pressure import TRANSITION_SECONDS, Pressure
 from windlass_hostagent.eviction.thresholds import Shortage, parse_soft_thresholds, parse_thresholds
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.stats.sample import FilesystemSample, MemorySample, NodeSample
 from windlass_hostagent.stats.summary import build_summary
 
 GIB = 1 << 30
-
-
-class Runtime:
-    """Images and containers, and their removal."""
-
-    def __init__(self, sizes):
-        self.images = [Image(name, (name,), size) for name, size in sizes.items()]
-        self.containers = []
-        self.stuck = set()
-
-    async def list_images(self):
-        return list(self.images)
-
-    async def list_containers(self):
-        return list(self.containers)
-
-    async def remove_container(self, container_id):
-        if container_id in self.stuck:
-            raise RuntimeDriverError("device or resource busy")
-        self.containers = [c for c in self.containers if c.id != container_id]
-
-    async def remove_image(self, name):
-        self.images = [i for i in self.images if i.id != name]
 
 
 class Collector:
@@ -77,18 +47,14 @@ def sample(containers, *, memory=2 * GIB, disk=50 * GIB):
 
 
 class Box:
-    def __init__(self, pods, images=(), hard="memory.available<1Gi,nodefs.available<10%"):
+    def __init__(self, pods, hard="memory.available<1Gi,nodefs.available<10%"):
         self.clock = FakeClock()
-        self.runtime = Runtime(dict(images))
         self.collector = Collector(pods)
         self.evicted = []
         self.graces = []
         self.conditions = []
-        collector = ImageGarbageCollector(self.runtime, self.clock, lambda: self.collector.latest, ImageGcPolicy())
-        self.image_gc = collector
         self.manager = EvictionManager(
             collector=self.collector,
-            disk=DiskReclaimer(self.runtime, collector),
             policy=EvictionPolicy(
                 parse_thresholds(hard),
                 parse_soft_thresholds("memory.available<2Gi", "memory.available=1m30s"),
@@ -150,59 +116,8 @@ async def test_a_hard_threshold_leaves_no_time():
     assert box.conditions == ["DisruptionTarget"]
 
 
-async def test_idle_images_are_removed_before_pods():
-    box = Box([pod("a")], images={"old": 3 * GIB, "new": 3 * GIB})
-    await box.image_gc.collect(0)
-    await box.clock.advance(600)
-    assert await box.check([stats("a")], disk=8 * GIB) == []
-    assert [i.id for i in box.runtime.images] == ["old"]
-
-
-def container(pod_name, attempt, state):
-    return ContainerStatus(
-        f"{pod_name}-{attempt}", "box", "main", attempt, state, "", "", 0.0, 0.0, 0.0, 0, "", "", {LABEL_UID: pod_name}
-    )
-
-
-async def test_exited_containers_are_removed_before_images_and_pods():
-    """All of a pod that is done, earlier attempts of one that runs; never the last word of a pod that may go on."""
-    done = {**pod("done"), "status": {"phase": "Succeeded"}}
-    box = Box([pod("runs"), pod("crashes"), done], images={"old": 3 * GIB, "new": 3 * GIB})
-    ended, running = ContainerState.EXITED, ContainerState.RUNNING
-    box.runtime.containers = [
-        container("runs", 0, ended), container("runs", 1, running), container("crashes", 2, ended),
-        container("crashes", 1, ended), container("done", 0, ended), container("elsewhere", 0, ended),
-    ]  # fmt: skip
-    await box.image_gc.collect(0)
-    await box.clock.advance(600)
-    assert await box.check([stats("runs")], disk=8 * GIB) == []
-    assert [c.id for c in box.runtime.containers] == ["runs-1", "crashes-2", "elsewhere-0"]
-    assert len(box.runtime.images) == 2, "what that has freed is measured first"
-    assert await box.check([stats("runs")], disk=8 * GIB) == []
-    assert len(box.runtime.images) == 1
-
-
-async def test_what_was_freed_is_measured_before_any_threshold_of_the_disk_costs_a_pod():
-    done = {**pod("done"), "status": {"phase": "Succeeded"}}
-    box = Box([pod("a"), done], hard="nodefs.available<10%,imagefs.available<15%")
-    box.runtime.containers = [container("done", 0, ContainerState.EXITED)]
-    assert await box.check([stats("a", rootfs=GIB)], disk=8 * GIB) == []
-    assert await box.check([stats("a", rootfs=GIB)], disk=8 * GIB) == ["a"]
-
-
-async def test_a_failed_container_removal_does_not_block_reclaiming():
-    done = {**pod("done"), "status": {"phase": "Succeeded"}}
-    box = Box([pod("a"), done])
-    box.runtime.containers = [container("done", attempt, ContainerState.EXITED) for attempt in range(2)]
-    box.runtime.stuck = {"done-0"}
-    assert await box.check([stats("a", rootfs=GIB)], disk=8 * GIB) == []
-    assert [c.id for c in box.runtime.containers] == ["done-0"]
-    assert await box.check([stats("a", rootfs=GIB)], disk=8 * GIB) == ["a"]
-
-
-async def test_too_few_images_then_a_pod():
-    box = Box([pod("a")])
-    assert await box.check([stats("a", rootfs=GIB)], disk=8 * GIB) == ["a"]
+async def test_a_short_disk_is_left_to_its_own_guard():
+    assert await Box([pod("a")]).check([stats("a", rootfs=GIB)], disk=8 * GIB) == []
 
 
 async def test_own_limit_even_when_nothing_is_short():

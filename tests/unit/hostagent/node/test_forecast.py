@@ -17,7 +17,7 @@ NOW, DAY = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=1)
 
 
 async def messages(percent, *states):
-    context = Mock(clock=FakeClock())
+    context = Mock(clock=FakeClock(), volumes=None)
     maintenance = NodeMaintenance(context, MaintenanceSettings(disk_warning_percent=percent), pods=list, fail=None)
     assert await maintenance.forecasts() == {}
     found = []

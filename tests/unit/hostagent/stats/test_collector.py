@@ -48,7 +48,6 @@ class Node:
         self.stats.read_node = self.read_node
         self.evictions = EvictionManager(
             collector=self.stats,
-            disk=None,
             policy=EvictionPolicy(parse_thresholds("memory.available<1Gi")),
             clock=self.clock,
             pods=self.pods.copy,
@@ -132,7 +131,7 @@ async def test_a_workers_first_call_has_samples(node):
 )
 def test_the_option_applies_unless_a_worker_needs_every_sample(tmp_path, options, needs_every_sample, expected):
     settings = main.maintenance_settings(main.AgentConfig(kubeconfig=tmp_path, data_dir=tmp_path, **options))
-    context = Mock(clock=FakeClock(), watchers=Mock(needs_every_sample=needs_every_sample))
+    context = Mock(clock=FakeClock(), volumes=None, watchers=Mock(needs_every_sample=needs_every_sample))
     maintenance = NodeMaintenance(context, settings, pods=list, fail=None)
     maintenance.start(Mock(create_task=lambda work, **_options: work.close()))
     assert maintenance.stats.is_on_demand is expected

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from windlass import Obj, ObjView
 from windlass.objects import find_condition
-from windlass_diagnosis.checks import volumes
+from windlass_diagnosis.checks import disks, volumes
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import duration
@@ -42,8 +42,7 @@ def examine(node: Obj, cluster: ClusterReader) -> Iterator[Problem]:
         if condition["status"] != "True":
             continue
         if kind in PRESSURES:
-            lacking, fix = PRESSURES[kind]
-            yield Problem(kind, f"The node is low on {lacking}, so it evicts pods and rejects new ones.", fix, evidence)
+            yield _pressure(node, condition, cluster)
         elif kind in FORECASTS:
             yield Problem(kind, condition.get("message") or kind, FORECASTS[kind], severity="warning")
         elif kind == "NetworkUnavailable":
@@ -51,6 +50,17 @@ def examine(node: Obj, cluster: ClusterReader) -> Iterator[Problem]:
         elif kind.endswith("Degraded"):
             cause = f"The node is degraded: {condition.get('message') or kind}".removesuffix(".") + "."
             yield Problem(kind, cause, DOCTOR, [f"{kind}: {condition.get('reason', '')}"], severity="warning")
+
+
+def _pressure(node: Obj, condition: ObjView, cluster: ClusterReader) -> Problem:
+    kind = condition["type"]
+    cause, remedy = disks.explanation_of(node)
+    if kind == "DiskPressure" and cause:
+        evidence = [_line({**condition, "message": ""}, cluster)]
+        return Problem(kind, f"The node gets no new pods. {cause}", remedy or "Wait for that.", evidence)
+    lacking, fix = PRESSURES[kind]
+    cause = f"The node is low on {lacking}, so it evicts pods and rejects new ones."
+    return Problem(kind, cause, fix, [_line(condition, cluster)])
 
 
 def _not_ready(node: Obj, ready: ObjView, cluster: ClusterReader) -> Problem:

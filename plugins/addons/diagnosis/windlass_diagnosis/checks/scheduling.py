@@ -3,10 +3,12 @@
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
 from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
+from windlass_diagnosis.checks import disks
 from windlass_diagnosis.checks.capacity import insufficient
 from windlass_diagnosis.checks.claims import has_lost_volume
 from windlass_diagnosis.checks.device_claims import device_problem, may_be_incidental, split_reasons
@@ -70,7 +72,11 @@ async def _rule_problems(pod: Obj, message: str, evidence: Sequence[str], cluste
     is_rejected_later = _is_full(message) or _NO_VOLUME in message
     if "node affinity/selector" in message and pod["spec"].get("nodeSelector") and not is_rejected_later:
         return [await _no_matching_node(pod, evidence, cluster)]
-    return [_rejected(pod, message, evidence)]
+    problem = _rejected(pod, message, evidence)
+    if problem.reason == "UntoleratedTaint" and disks.TAINT in message:
+        lines, remedy = await disks.of_nodes(cluster)
+        problem = replace(problem, fix=remedy or problem.fix, evidence=[*evidence, *lines])
+    return [problem]
 
 
 async def _has_all_volumes_under_way(pod: Obj, cluster: ClusterReader) -> bool:

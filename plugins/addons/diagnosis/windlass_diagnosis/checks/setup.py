@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from windlass import Obj
 from windlass.objects import find_condition
-from windlass_diagnosis.checks import volumes
+from windlass_diagnosis.checks import disks, volumes
 from windlass_diagnosis.checks.references import is_about_reference
 from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.containers import Container
@@ -83,8 +83,9 @@ def not_created(container: Container) -> list[Problem]:
     if container.waiting_reason in STARTING or is_about_reference(message):
         return []
     if container.waiting_reason == "StartBlocked":
-        cause = f"{container.title} waits, because {message}."
-        return [Problem("StartBlocked", cause, "It starts by itself once that is resolved.")]
+        because, remedy = disks.split(message)
+        cause = f"{container.title} waits, because {because.removesuffix('.')}."
+        return [Problem("StartBlocked", cause, remedy or "It starts by itself once that is resolved.")]
     if "runAsNonRoot" in message or "non-root policy" in message:
         user = "names its user instead of giving a number" if "non-numeric" in message else "would run as root"
         cause = f"{container.title} has `runAsNonRoot`, but {user}."

@@ -10,6 +10,7 @@ uses rclone only to speak the services' protocols (decision 0026), and keeps the
   instead: moved to a directory from which an administrator can recover it.
 - A failed upload leaves the server's former version.
 - `open` checks the server's version, and no content is cached while a file is closed.
+- A spool does not make the node short of disk space (`space`).
 
 A request passes through `protocol` (the kernel's messages) and `operations` (their meaning). `tree` caches the names,
 `uploads` decides what is sent, and `spool` keeps it until then. `server` has the operations on the server's files,

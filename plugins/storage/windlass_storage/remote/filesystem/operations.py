@@ -168,6 +168,7 @@ class Operations:
         opened = self._files[handle]
         file = opened.file
         with file.lock:
+            self._uploads.space.require(len(data))
             self._uploads.begin_change(file, appends=offset is None)
             opened.was_written = True
             position = file.size if offset is None else offset

@@ -10,6 +10,7 @@ from operator import itemgetter
 
 from windlass_storage.remote.filesystem.inodes import Directory, File
 from windlass_storage.remote.filesystem.server import Server, Version
+from windlass_storage.remote.filesystem.space import Space
 from windlass_storage.remote.filesystem.spool import Record, Spool, boot_id
 from windlass_storage.remote.filesystem.tree import Tree
 
@@ -26,6 +27,7 @@ class Uploads:
     """The methods that take a file need its lock, block, and raise OSError."""
 
     def __init__(self, spool: Spool, tree: Tree, server: Server) -> None:
+        self.space = Space(spool.directory)
         self._spool = spool
         self._tree = tree
         self._server = server
@@ -40,6 +42,7 @@ class Uploads:
         """Give a file a copy of the server's content, unless it has one."""
         if file.content:
             return
+        self.space.require(file.size, 1)
         content = self._spool.new_content()
         try:
             with self._tree.using(file) as path:
@@ -53,6 +56,7 @@ class Uploads:
         if file.is_set_aside:
             raise OSError(errno.ESTALE, "another node has changed it")
         if empties and not file.content:
+            self.space.require(0, 1)
             _adopt(file, self._spool.new_content())
         self.fetch(file)
         file.mtime_ns = time.time_ns()
@@ -200,6 +204,7 @@ class Uploads:
             return False
         if is_awaited and record.appended_at is None:
             return True
+        self.space.require(current.size, 1)
         theirs = self._spool.new_content()
         try:
             self._server.download(path, theirs)

@@ -14,6 +14,10 @@ from windlass.errors import ApiError
 
 SHARED_LENGTH = 512
 """Longer labels or fields are not kept for sharing, because their write may still be rejected."""
+CHANGE_BYTES = 512
+"""What a change costs beyond its objects' encodings."""
+PAIR_BYTES = 64
+"""What a label or a selectable field costs beyond its text."""
 
 
 class Draft:
@@ -99,6 +103,15 @@ class CachedObject:
         """Return the same object with another resourceVersion, for its DELETED event."""
         obj, managed = envelope.parse_as_sent(self.encoded)
         return CachedObject(Draft(obj, self.selectable, managed), revision, self.create_revision)
+
+    def stripped(self) -> "CachedObject":
+        """Return a copy that has only what selectors need. Its `encoded` is empty."""
+        copy = CachedObject.__new__(CachedObject)
+        for name in CachedObject.__slots__:
+            setattr(copy, name, getattr(self, name))
+        copy.encoded = b""
+        copy.table_row = None
+        return copy
 
 
 def parse_cost(cached: CachedObject) -> int:
@@ -202,7 +215,21 @@ class CacheChange:
         self.new = new
         self.revision = revision
         self.replaced = old is not None and new is not None and old.create_revision != new.create_revision
-        self.size = (len(old.encoded) if old else 0) + (len(new.encoded) if new else 0)
+        self.size = CHANGE_BYTES + (len(old.encoded) if old else 0) + (len(new.encoded) if new else 0)
+
+    @property
+    def is_stripped(self) -> bool:
+        """Whether the objects have lost their contents, so that the change cannot be delivered."""
+        cached = self.new or self.old
+        return cached is not None and not cached.encoded
+
+    def stripped(self) -> "CacheChange":
+        """Return a copy whose objects have only what selectors need."""
+        change = CacheChange(self.old and self.old.stripped(), self.new and self.new.stripped(), self.revision)
+        for cached in (self.old, self.new):
+            pairs = () if cached is None else (*cached.labels.items(), *cached.selectable.items())
+            change.size += sum(PAIR_BYTES + len(name) + len(value) for name, value in pairs)
+        return change
 
 
 class ChangeEvents(dict[str, CacheEvent]):

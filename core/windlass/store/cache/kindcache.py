@@ -1,23 +1,19 @@
 """The cached objects of one stored kind, with their selector indexes, recent history and watchers."""
 
-import bisect
 import heapq
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from itertools import islice, takewhile
+from itertools import islice
 
 from windlass.aio.fairness import each, slices
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector
 from windlass.errors import CompactedError
 from windlass.store.cache.cached import CacheChange, CachedObject, ChangeEvents
+from windlass.store.cache.history import KindHistory
 from windlass.store.cache.ordered import OrderedObjects, Snapshot, position_of
 from windlass.store.cache.watcher import Watcher
 
-HISTORY_CHANGES = 8192
-HISTORY_BYTES = 32 << 20
-MIN_HISTORY_CHANGES = 100
-"""This many changes never expire, as in Kubernetes, so that a client without bookmarks can resume on a quiet kind."""
 NOTHING: Mapping[str, str] = {}
 _NAMES = ("metadata.name", "metadata.namespace")
 MAX_CANDIDATES = 2000
@@ -86,11 +82,7 @@ class KindCache:
         self._indexed_fields: list[str] = []
         """The fields that lists have selected by. Changes update their indexes, also while these are being built."""
         self._complete_indexes: set[str] = set()
-        self._history: deque[CacheChange] = deque()
-        self._replayed: dict[CacheChange, ChangeEvents] = {}
-        """The encoded events of replayed changes. After a network failure, many watchers replay the same ones."""
-        self._history_bytes = 0
-        self._history_start = 0
+        self.history = KindHistory()
         self._watchers: set[Watcher] = set()
         self._indexed_watchers: dict[tuple[str, str], set[Watcher]] = {}
         self.changes = 0
@@ -129,11 +121,9 @@ class KindCache:
     ) -> Sequence[CachedObject]:
         """Select, in slices, from the objects as they were at a revision.
 
-        Raises CompactedError if history begins later.
+        Raises CompactedError if history begins later, or has lost a selected object's contents.
         """
-        if revision < self._history_start:
-            raise CompactedError(f"history begins after revision {self._history_start}")
-        later = list(takewhile(lambda change: change.revision > revision, reversed(self._history)))
+        later = self.history.back_to(revision)
         current = await self.snapshot(namespace, labels, fields)()
         if not later:
             return current
@@ -142,6 +132,8 @@ class KindCache:
         earlier = [old for old in undone.values() if old is not None and namespace in ("", old.namespace)]
         cost = 1 + _requirements(labels, fields)
         restored = [old async for part in slices(earlier, cost) for old in _matching(part, labels, fields)]
+        if not all(old.encoded for old in restored):
+            raise CompactedError(f"history no longer has the large objects of revision {revision}")
         unchanged = [cached async for cached in each(current, 1) if cached.position not in undone]
         merged = heapq.merge(unchanged, sorted(restored, key=position_of), key=position_of)
         return Snapshot(
@@ -212,31 +204,21 @@ class KindCache:
         Return None if the history is too short.
         """
         missed = self.changes - changes
-        if not 0 <= missed <= len(self._history):
+        if not 0 <= missed <= len(self.history):
             return None
-        newest = (change.new or change.old for change in islice(reversed(self._history), missed))
+        newest = (change.new or change.old for change in self.history.newest(missed))
         return {(cached.namespace, cached.name) for cached in newest if cached is not None}
 
     def watch(
         self, since: int, namespace: str = "", labels: LabelSelector | None = None, fields: FieldSelector | None = None
     ) -> Watcher:
         """Start a watcher with every change after `since`. Raises CompactedError when history begins later."""
-        if since < self._history_start:
-            raise CompactedError(f"history begins after revision {self._history_start}")
+        past = self.history.after(since)
         watcher = Watcher(namespace, labels, fields, self._remove_watcher)
-        start = bisect.bisect_right(self._history, since, key=lambda change: change.revision)
-        watcher.replay(islice(self._history, start, None), self._events_of)
+        watcher.replay(past, self.history.events_of)
         key = watcher.index_key
         (self._watchers if key is None else self._indexed_watchers.setdefault(key, set())).add(watcher)
         return watcher
-
-    def _events_of(self, change: CacheChange) -> ChangeEvents:
-        events = self._replayed.get(change)
-        if events is None:
-            events = ChangeEvents(change)
-            if change.revision > self._history_start:  # otherwise nothing would remove it again
-                self._replayed[change] = events
-        return events
 
     def apply(self, position: str, new: CachedObject | None, revision: int) -> None:
         """Put an object, or remove it if `new` is None, and notify the watchers. An outdated change is ignored."""
@@ -248,7 +230,7 @@ class KindCache:
         else:
             self.put(position, new)
         change = CacheChange(old, new, revision)
-        self._record_change(change)
+        self.history.append(change)
         events = ChangeEvents(change)
         for watcher in self._watchers_for(change):
             watcher.offer(events)
@@ -281,7 +263,7 @@ class KindCache:
             watcher.fail(CompactedError("the server had to relist its store"))
         changes = self.changes
         self.__init__()  # type: ignore[misc]
-        self._history_start = history_start
+        self.history.start = history_start
         self.changes = changes + 1
 
     def close_watchers(self) -> None:
@@ -289,33 +271,27 @@ class KindCache:
         for watcher in self._all_watchers():
             watcher.close()
 
+    def end_lagging_watchers(self, revision: int) -> None:
+        """See `Watcher.end_if_lagging`."""
+        for watcher in self._all_watchers():
+            watcher.end_if_lagging(revision)
+
     def _all_watchers(self) -> list[Watcher]:
         return [*self._watchers, *(watcher for group in self._indexed_watchers.values() for watcher in group)]
 
     def begin_history(self, revision: int) -> None:
         """Record that the history is complete only after this revision."""
-        self._history_start = max(self._history_start, revision)
-
-    def expire_history(self, revision: int) -> None:
-        """Discard the changes up to a revision, except for the newest few."""
-        while len(self._history) > MIN_HISTORY_CHANGES and self._history[0].revision <= revision:
-            self._drop_oldest_change()
+        self.history.start = max(self.history.start, revision)
 
     @property
     def is_unused(self) -> bool:
         """Whether there are neither objects nor watchers."""
         return not (self._objects or self._watchers or self._indexed_watchers)
 
-    @property
-    def last_revision(self) -> int:
-        """A revision after which nothing has changed."""
-        return self._history[-1].revision if self._history else self._history_start
-
     def forget_history(self, revision: int) -> None:
-        """Discard the history, because its objects no longer match the kind's definition."""
-        self._history.clear()
-        self._replayed.clear()
-        self._history_bytes = 0
+        """Discard the history, because it has gaps, or its objects no longer match the kind's definition."""
+        while self.history:
+            self.history.drop_oldest()
         self.begin_history(revision)
 
     def _remove(self, position: str) -> None:
@@ -337,18 +313,6 @@ class KindCache:
             for pair in pairs & self._indexed_watchers.keys():
                 watchers += self._indexed_watchers[pair]
         return watchers
-
-    def _record_change(self, change: CacheChange) -> None:
-        self._history.append(change)
-        self._history_bytes += change.size
-        while len(self._history) > HISTORY_CHANGES or (self._history_bytes > HISTORY_BYTES and len(self._history) > 1):
-            self._drop_oldest_change()
-
-    def _drop_oldest_change(self) -> None:
-        dropped = self._history.popleft()
-        self._replayed.pop(dropped, None)
-        self._history_bytes -= dropped.size
-        self._history_start = dropped.revision
 
     def _remove_watcher(self, watcher: Watcher) -> None:
         self._watchers.discard(watcher)

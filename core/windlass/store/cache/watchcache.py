@@ -7,7 +7,7 @@ cannot hide other objects.
 
 import asyncio
 import heapq
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Coroutine
 from functools import lru_cache
 from itertools import count
@@ -20,6 +20,7 @@ from windlass.clock import Clock
 from windlass.errors import CompactedError, StoreUnavailableError
 from windlass.logs import get_logger
 from windlass.store.cache.cached import (
+    CHANGE_BYTES,
     CachedObject,
     CacheEvent,
     DefaultedObject,
@@ -28,18 +29,24 @@ from windlass.store.cache.cached import (
     parse_cost,
     selectable,
 )
+from windlass.store.cache.history import limit_together
 from windlass.store.cache.kindcache import KindCache
-from windlass.store.cache.watcher import SlowWatcherError, Watcher
-from windlass.store.interface import Change, ChangeType, Progress, Store, Stored
+from windlass.store.cache.listing import StoreListing
+from windlass.store.cache.watcher import LAG_CHECKS, SlowWatcherError, Watcher
+from windlass.store.interface import Change, ChangeType, Page, Progress, Store, Stored
 
 __all__ = ["CacheEvent", "CachedObject", "KindCache", "SlowWatcherError", "WatchCache", "Watcher"]
-LIST_PAGE = 500
 CHANGES_AT_ONCE = 128
 """More than a slice, because the cache must keep up with all writers together."""
 
 # The maximum number and size of drafts that wait for their commits. Some are never committed.
 DRAFTS = 1024
 DRAFT_BYTES = 16 * 1024
+
+ALL_HISTORY_BYTES = 64 << 20
+"""For the histories of all kinds together."""
+CHECK_BYTES = 8 << 20
+"""After this many bytes of changes, the memory of all histories and watchers is checked."""
 
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5, 1.0)
 log = get_logger(__name__)
@@ -72,6 +79,8 @@ class WatchCache:
         self.revision = 0
         self.expired_revision = 0
         """Lists at earlier revisions are rejected, even where a quiet kind still has the history."""
+        self._unchecked_bytes = 0
+        self._checked_revisions: deque[int] = deque([0], maxlen=LAG_CHECKS)
         self._newest = 0
         self._last_dropped = 0
         """The newest change in any cache that was dropped."""
@@ -161,9 +170,9 @@ class WatchCache:
         self.expired_revision = revision
         served = {kind.storage_prefix for kind in self._scheme}
         for prefix, cache in list(self._caches.items()):
-            cache.expire_history(revision)
+            cache.history.expire(revision)
             if prefix not in served and cache.is_unused:
-                self._last_dropped = max(self._last_dropped, cache.last_revision)
+                self._last_dropped = max(self._last_dropped, cache.history.last_revision)
                 del self._caches[prefix]
                 self._kinds.pop(prefix, None)
 
@@ -236,25 +245,19 @@ class WatchCache:
         self.bad_values.clear()
         self._last_dropped = 0
         self.revision = 0
-        start = None
-        newest = 0
-        after = ""
-        while True:
-            page = await self._store.list("", limit=LIST_PAGE, after=after)
-            start = page.revision if start is None else start
-            newest = max(newest, page.revision)
-            async for stored in each(page.items, lambda stored: 10 + len(stored.value) // 200):
-                newest = max(newest, stored.revision)
-                self._put(stored)
-            if not page.more:
-                break
-            after = page.items[-1].key
-            await yield_to_loop()
+        listing = StoreListing(self._store)
+        await listing.read(self._put_page)
+        async for change in each(list(listing.changes.values()), _decode_cost):
+            self._apply_change(change)
         for cache in self._caches.values():
-            cache.begin_history(newest)
-        self._newest = newest
-        self._advance(start)
-        return start
+            cache.forget_history(listing.newest)
+        self._newest = listing.newest
+        self._advance(listing.revision)
+        return listing.revision
+
+    async def _put_page(self, page: Page) -> None:
+        async for stored in each(page.items, _decode_cost):
+            self._put(stored)
 
     def _put(self, stored: Stored) -> None:
         place = self._place(stored.key)
@@ -267,16 +270,31 @@ class WatchCache:
 
     def _apply(self, item: Change | Progress) -> None:
         if isinstance(item, Change):
-            place = self._place(item.key)
-            if place is not None:
-                prefix, position = place
-                new = None
-                self.bad_values.pop(item.key, None)
-                if item.type is ChangeType.PUT:
-                    new = self._decode(prefix, item.key, item.value, item.revision, item.create_revision)
-                # A corrupt value removes the cached object, which is outdated.
-                self._cache(prefix).apply(position, new, item.revision)
+            self._apply_change(item)
         self._advance(item.revision)
+
+    def _apply_change(self, change: Change) -> None:
+        place = self._place(change.key)
+        if place is None:
+            return
+        prefix, position = place
+        new = None
+        self.bad_values.pop(change.key, None)
+        if change.type is ChangeType.PUT:
+            new = self._decode(prefix, change.key, change.value, change.revision, change.create_revision)
+        # A corrupt value removes the cached object, which is outdated.
+        self._cache(prefix).apply(position, new, change.revision)
+        self._unchecked_bytes += CHANGE_BYTES + len(change.value)
+        if self._unchecked_bytes >= CHECK_BYTES:
+            self._limit_memory()
+
+    def _limit_memory(self) -> None:
+        """Shrink the largest histories, and end the watchers that keep old versions in memory."""
+        self._unchecked_bytes = 0
+        for cache in self._caches.values():
+            cache.end_lagging_watchers(self._checked_revisions[0])
+        self._checked_revisions.append(self.revision)
+        limit_together([cache.history for cache in self._caches.values()], ALL_HISTORY_BYTES)
 
     def _place(self, key: str) -> tuple[str, str] | None:
         try:
@@ -306,6 +324,10 @@ class WatchCache:
             waiter = heapq.heappop(self._waiters)[2]
             if not waiter.done():
                 waiter.set_result(None)
+
+
+def _decode_cost(row: Stored | Change) -> int:
+    return 10 + len(row.value) // 200
 
 
 def split_key(key: str) -> tuple[str, str]:

@@ -1,8 +1,11 @@
 """One watcher of one kind: a bounded buffer that the cache fills synchronously."""
 
 import asyncio
+from bisect import bisect_left
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable
+from itertools import accumulate, takewhile
+from operator import attrgetter
 
 from windlass.aio import yield_to_loop
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector
@@ -11,6 +14,13 @@ from windlass.store.cache.cached import CacheChange, CachedObject, CacheEvent, C
 
 BUFFER_EVENTS = 8192
 REPLAYED_AT_ONCE = 64
+BATCH_BYTES = 8 << 20
+"""What a reader takes at once, and then holds until its client has received it."""
+OLD_BYTES = 1 << 20
+"""What a watcher may keep of changes that nothing else keeps. Watchers share the newer ones."""
+LAG_CHECKS = 3
+"""For how many calls of `end_if_lagging` a change counts as new."""
+_LINE = attrgetter("line")
 
 
 class SlowWatcherError(WindlassError):
@@ -37,6 +47,7 @@ class Watcher:
         self._waiter: asyncio.Future[None] | None = None
         self._failure: WindlassError | None = None
         self._closed = False
+        self._lag_checks = 0
         self._on_close = on_close
         self.is_lazy = False
         """Whether `next_batch` evaluates the selectors, so that the reader pays for them instead of the cache."""
@@ -66,6 +77,20 @@ class Watcher:
         else:
             self._overflow()
 
+    def end_if_lagging(self, revision: int) -> None:
+        """Fail if the unread changes up to a revision, which is `LAG_CHECKS` calls old, take too much memory.
+
+        A watcher that has just resumed gets as long for its replay.
+        """
+        self._lag_checks += 1
+        if self._lag_checks <= LAG_CHECKS or not self.pending:
+            return
+        changes = takewhile(lambda change: change.revision <= revision, self._past)
+        events = takewhile(lambda event: event.revision <= revision, self._events)
+        old_bytes = sum(change.size for change in changes) + sum(map(_size, events))
+        if old_bytes > OLD_BYTES:
+            self.fail(SlowWatcherError(f"the watcher is too slow: it has not read {old_bytes} bytes of old events"))
+
     def _filter(self, events: ChangeEvents) -> None:
         """Buffer the events of a change by which an object enters the selection, changes in it or leaves it."""
         change = events.change
@@ -85,7 +110,12 @@ class Watcher:
         live = self._events
         self._events = deque()
         for _ in range(min(len(self._past), REPLAYED_AT_ONCE)):
-            self._filter(self._events_of(self._past.popleft()))
+            change = self._past.popleft()
+            if not change.is_stripped:
+                self._filter(self._events_of(change))
+            elif any(cached is not None and self._selects(cached) for cached in (change.old, change.new)):
+                self.fail(CompactedError(f"history no longer has the large object of revision {change.revision}"))
+                return []
         replayed = list(self._events)
         self._events = live
         return replayed
@@ -107,8 +137,16 @@ class Watcher:
             else:
                 self._waiter = asyncio.get_running_loop().create_future()
                 await self._waiter
+        return self._take_batch()
+
+    def _take_batch(self) -> list[CacheEvent]:
         batch = list(self._events)
         self._events.clear()
+        if len(batch) > 1 and sum(map(len, map(_LINE, batch))) > BATCH_BYTES:
+            sizes = list(accumulate(map(len, map(_LINE, batch))))
+            count = bisect_left(sizes, BATCH_BYTES) + 1
+            self._events.extend(batch[count:])
+            del batch[count:]
         return batch
 
     async def __aiter__(self) -> AsyncIterator[CacheEvent]:
@@ -154,3 +192,8 @@ class Watcher:
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
         self._waiter = None
+
+
+def _size(event: CacheEvent) -> int:
+    previous = b"" if event.previous is None else event.previous.encoded
+    return len(event.line) + len(previous)

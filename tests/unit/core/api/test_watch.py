@@ -8,7 +8,7 @@ import pytest
 
 from windlass.api.resources import watch_batching
 from windlass.api.resources.watch import Watch
-from windlass.store.cache import kindcache, watcher
+from windlass.store.cache import history, watcher
 
 CMS = "/api/v1/namespaces/default/configmaps"
 
@@ -165,7 +165,7 @@ async def test_timeout_ends_the_watch(api):
 
 
 async def test_version_too_old_is_an_error_event(api, make, monkeypatch):
-    monkeypatch.setattr(kindcache, "HISTORY_CHANGES", 4)
+    monkeypatch.setattr(history, "HISTORY_CHANGES", 4)
     start = await version(api)
     for number in range(10):
         await api.ok("POST", CMS, make.config_map(f"c{number}"))

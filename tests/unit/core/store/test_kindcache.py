@@ -126,8 +126,8 @@ def test_changed_since_misses_nothing(operations, asked, forgotten):
             concerned.add((namespace, name))
     if since >= 0:
         assert set(cache.changed_since(since)) == concerned
-        for _ in range(min(forgotten, len(cache._history))):
-            cache._history.popleft()
+        for _ in range(min(forgotten, len(cache.history))):
+            cache.history.drop_oldest()
         found = cache.changed_since(since)
         assert found is None or set(found) == concerned
     seen = cache.changes

@@ -9,7 +9,7 @@ import pytest
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.selectors import parse_field_selector, parse_label_selector
 from windlass.errors import CompactedError, StoreUnavailableError
-from windlass.store.cache import kindcache, watcher
+from windlass.store.cache import history, watcher
 from windlass.store.cache.watchcache import DRAFT_BYTES, SlowWatcherError
 from windlass.store.memory import MemoryStore
 
@@ -151,7 +151,7 @@ async def test_recreated_is_never_modified(fixture):
 
 async def test_history_is_bounded(fixture, monkeypatch):
     """What has left the ring is Compacted, what is in it is complete."""
-    monkeypatch.setattr(kindcache, "HISTORY_CHANGES", 5)
+    monkeypatch.setattr(history, "HISTORY_CHANGES", 5)
     revisions = [await fixture.put(f"p{number}") for number in range(8)]
     await fixture.seen()
     with pytest.raises(CompactedError):

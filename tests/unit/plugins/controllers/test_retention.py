@@ -6,7 +6,7 @@ from prometheus_client import generate_latest
 from windlass.apis.resources import CONFIGMAPS
 from windlass.apiserver.controllers import retention
 from windlass.errors import GoneError
-from windlass.store.cache import kindcache
+from windlass.store.cache import history
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 
 DEFINITION = """
@@ -52,7 +52,7 @@ def test_events_expire_after_their_last_change_whatever_their_timestamps(tmp_pat
 
 
 def test_old_changes_leave_the_watch_history_except_for_the_newest(tmp_path, monkeypatch):
-    monkeypatch.setattr(kindcache, "MIN_HISTORY_CHANGES", 1)
+    monkeypatch.setattr(history, "MIN_HISTORY_CHANGES", 1)
 
     def next_after(obj):
         async def watch(client):

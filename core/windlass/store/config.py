@@ -28,7 +28,7 @@ class ZooKeeperSchema(Schema):
     keep_changes = fields.Integer(
         strict=True,
         validate=validate.Range(min=1),
-        metadata={"description": "Minimum number of changes to keep in the change log.", "default": "`20000`"},
+        metadata={"description": "Number of changes to keep. Large values are dropped sooner.", "default": "`20000`"},
     )
     tls = fields.Boolean(metadata={"description": "Use TLS. `ca` and `cert` imply it.", "default": "`false`"})
     ca = _path("PEM file of the CAs that sign the servers' certificates. Without it, the system's CAs are used.")

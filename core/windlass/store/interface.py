@@ -120,7 +120,10 @@ class Store(Protocol):
         ...
 
     async def list(self, prefix: str, *, limit: int = 0, after: str = "") -> Page:
-        """Read the keys with a prefix in key order, starting strictly after `after`. A limit of 0 means no limit."""
+        """Read the keys with a prefix in key order, starting strictly after `after`. A limit of 0 means no limit.
+
+        With a limit, a page of large values may have fewer items although `more` is true.
+        """
         ...
 
     def watch(self, since: int) -> AsyncIterator[Change | Progress]:

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import TypeVar
 
+PAGE_BYTES = 8 << 20
+"""A page with a limit takes no further item once its values have this size."""
 T = TypeVar("T")
 
 

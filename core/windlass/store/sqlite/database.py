@@ -6,6 +6,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
+from windlass.store import sequences
 from windlass.store.interface import Change, ChangeType, Stored
 
 FORMAT_VERSION = 2
@@ -137,12 +138,21 @@ def read_page(connection: sqlite3.Connection, prefix: str, after: str, limit: in
     try:
         # One lower bound: given two, SQLite seeks to the first and walks to the second, which makes paging quadratic.
         beyond = PAGE_AFTER if after >= prefix else PAGE_FROM
-        rows = connection.execute(beyond, (max(prefix, after), prefix + LAST, limit + 1 if limit else -1)).fetchall()
+        parameters = (max(prefix, after), prefix + LAST, limit + 1 if limit else -1)
+        items: list[Stored] = []
+        size_bytes = 0
+        more = False
+        with closing(connection.execute(beyond, parameters)) as rows:
+            for row in rows:
+                more = bool(limit) and (len(items) >= limit or size_bytes >= sequences.PAGE_BYTES)
+                if more:
+                    break
+                items.append(Stored(*row))
+                size_bytes += len(row[1])
         revision = last_revision(connection)
     finally:
         connection.execute("COMMIT")
-    more = bool(limit) and len(rows) > limit
-    return [Stored(*row) for row in (rows[:limit] if more else rows)], revision, more
+    return items, revision, more
 
 
 def read_history(connection: sqlite3.Connection, since: int, limit: int, limit_bytes: int) -> tuple[list[Change], int]:

@@ -37,7 +37,8 @@ class _Parts:
         self.versions = Versions(self.connection, self.log, paths)
         self.lister = Lister(self.connection, self.log, paths)
         self.trimmer = Trimmer(self.connection, self.log, paths)
-        self.rolled = asyncio.Event()
+        self.trim_is_due = asyncio.Event()
+        self.has_rolled = False
         self.followers: set[Follower] = set()
         self.malformed_entries = 0
         self.committer = Committer(
@@ -47,14 +48,22 @@ class _Parts:
             paths,
             timeout_seconds=settings.commit_timeout_seconds,
             segment_entries=settings.segment_entries,
-            on_roll=self.rolled.set,
-            on_commit=self.offer,
+            on_roll=self.note_roll,
+            on_commit=self.note_commit,
         )
 
-    def offer(self, segment: int, sequence: int, entry: EntryNode, revision: int) -> None:
-        """Pass a local commit to the followers, so that they do not have to read it back."""
+    def note_roll(self) -> None:
+        """Have the log trimmed, because a segment is full."""
+        self.has_rolled = True
+        self.trim_is_due.set()
+
+    def note_commit(self, segment: int, sequence: int, entry: EntryNode, revision: int) -> None:
+        """Pass a local commit to the followers, so that they do not have to read it back, and to the trimmer."""
         for follower in self.followers:
             follower.offer(segment, sequence, entry, revision)
+        self.trimmer.large_entries.note(segment, sequence, entry)
+        if self.trimmer.large_entries.has_excess:
+            self.trim_is_due.set()
 
 
 class ZooKeeperStore:
@@ -114,7 +123,7 @@ class ZooKeeperStore:
                 hint="any client that can reach the ensemble can read and write the cluster's data",
             )
         self._parts = parts
-        self._trim_task = asyncio.create_task(self._trim_when_rolled(parts))
+        self._trim_task = asyncio.create_task(self._trim_when_due(parts))
 
     async def close(self) -> None:
         """End watches and the session."""
@@ -224,11 +233,14 @@ class ZooKeeperStore:
             raise StoreUnavailableError("the ZooKeeper store is not open")
         return self._parts
 
-    async def _trim_when_rolled(self, parts: _Parts) -> None:
+    async def _trim_when_due(self, parts: _Parts) -> None:
         while True:
-            await parts.rolled.wait()
-            parts.rolled.clear()
+            await parts.trim_is_due.wait()
+            parts.trim_is_due.clear()
             try:
-                await parts.trimmer.trim(self._settings.keep_changes)
+                if parts.has_rolled:
+                    parts.has_rolled = False
+                    await parts.trimmer.trim(self._settings.keep_changes)
+                await parts.trimmer.trim_large_values()
             except (StoreUnavailableError, KazooException) as error:
                 log.warning("zookeeper_log_not_trimmed", reason=str(error) or type(error).__name__)

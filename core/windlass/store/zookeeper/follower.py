@@ -1,8 +1,8 @@
 """Follow the log: read entries in sequence with read-ahead, then set one `exists` watch on the next.
 
 The process's own commits are not read back. The committer offers its entry, and the follower uses it if it is next in
-sequence. Entries are immutable, so order and completeness are those of the log. Every other entry, and any doubtful
-one, is read from the ensemble.
+sequence. An entry keeps its position, so order and completeness are those of the log. Every other entry, and any
+doubtful one, is read from the ensemble.
 """
 
 import asyncio
@@ -27,6 +27,7 @@ RETRY_SECONDS = 0.05
 POLL_SECONDS = 0.01
 """How often a follower that receives only local commits checks for other servers' commits, unless a watch fires."""
 MAX_OFFERED = 8192
+MAX_OFFERED_BYTES = 8 << 20
 log = get_logger(__name__)
 
 
@@ -54,6 +55,7 @@ class Follower:
         self._stopped = False
         self._must_read = True
         self._offered: dict[Place, tuple[EntryNode, int]] = {}
+        self._offered_bytes = 0
         self._newest_offered = 0
         self.malformed = 0
 
@@ -65,9 +67,11 @@ class Follower:
     def offer(self, segment: int, sequence: int, entry: EntryNode, revision: int) -> None:
         """Pass on an entry that this process committed. If the buffer is full, it is read from ZooKeeper instead."""
         place = Place(segment, sequence)
-        if entry.blob or place < self._place or len(self._offered) >= MAX_OFFERED:
+        is_full = len(self._offered) >= MAX_OFFERED or self._offered_bytes >= MAX_OFFERED_BYTES
+        if entry.blob or place < self._place or is_full:
             return
         self._offered[place] = entry, revision
+        self._offered_bytes += len(entry.value)
         self._newest_offered = revision
         self._wake.set()
 
@@ -107,7 +111,7 @@ class Follower:
         precedes it.
         """
         changes: list[Change | Progress] = []
-        while (offer := self._offered.pop(self._place, None)) is not None:
+        while (offer := self._pop_offer(self._place)) is not None:
             entry, revision = offer
             value = self._connection.cipher.decrypt(entry.key, entry.value)
             changes.append(Change(entry.type, entry.key, value, revision, entry.create_revision or revision))
@@ -118,7 +122,7 @@ class Follower:
             self._must_read = False
             return changes
         for passed in [place for place in self._offered if place < self._place]:
-            del self._offered[passed]
+            self._pop_offer(passed)
         if self._must_read or self._offered or not self._armed:
             return None
         self._wake.clear()
@@ -128,6 +132,12 @@ class Follower:
         except TimeoutError:
             self._must_read = True
         return []
+
+    def _pop_offer(self, place: Place) -> tuple[EntryNode, int] | None:
+        offer = self._offered.pop(place, None)
+        if offer is not None:
+            self._offered_bytes -= len(offer[0].value)
+        return offer
 
     async def _read(self) -> list[Change | Progress]:
         """Read one window of entries. At the end of the log, set a watch and become idle."""
@@ -193,7 +203,7 @@ class Follower:
             log.warning("zookeeper_malformed_entry", segment=segment, sequence=sequence, error=str(error))
         except NoNodeError as error:
             raise CompactedError("a large value has already been trimmed") from error
-        self._offered.pop(self._place, None)
+        self._pop_offer(self._place)
         self._place = Place(segment, sequence + 1)
         self._revision = revision
         self._log.note_entry(segment, sequence)

@@ -9,6 +9,7 @@ from kazoo.protocol.serialization import GetChildren, GetData, Sync
 from windlass.logs import get_logger
 from windlass.store.encryption import UndecryptableError
 from windlass.store.interface import Page, Stored
+from windlass.store.sequences import PAGE_BYTES
 from windlass.store.zookeeper.changelog import ChangeLog
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.layout import SHARDS, MalformedZnodeError, Paths, decode_name, decode_object
@@ -40,11 +41,14 @@ class Lister:
         revision, keys = known if known is not None else await self._names(prefix, after)
         items: list[Stored] = []
         position = 0
-        while position < len(keys) and not (limit and len(items) >= limit):
+        size_bytes = 0
+        while position < len(keys) and not (limit and (len(items) >= limit or size_bytes >= PAGE_BYTES)):
             count = min(WINDOW, limit - len(items)) if limit else WINDOW
             window = keys[position : position + count]
             position += len(window)
-            items += await self._read(window)
+            found = await self._read(window)
+            size_bytes += sum(len(stored.value) for stored in found)
+            items += found
         rest = keys[position:]
         if rest and items:
             self._continuations[prefix, items[-1].key] = (revision, rest)
@@ -74,6 +78,10 @@ class Lister:
                 value, _ = await self._connection.call(GetData(self._paths.blob(node.blob), None))
             value = self._connection.cipher.decrypt(key, value)
         except (MalformedZnodeError, UndecryptableError, NoNodeError) as error:
+            if isinstance(error, NoNodeError):  # the object may have been written again, and its old blob trimmed
+                (again,) = await self._connection.replies([GetData(self._paths.object(key), None)])
+                if again.error is not None or again.value[1].mzxid != stat.mzxid:
+                    return await self._decode(key, again)
             self._skip(key, self._paths.object(key), error)
             return None
         return Stored(key, value, stat.mzxid, node.create_revision or stat.mzxid)

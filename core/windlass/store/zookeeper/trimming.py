@@ -4,19 +4,29 @@ from collections.abc import Sequence
 from typing import Any
 
 from kazoo.exceptions import BadVersionError, NoNodeError, NotEmptyError
-from kazoo.protocol.serialization import Delete, Exists, GetChildren, GetData, SetData
+from kazoo.protocol.serialization import Delete, Exists, GetChildren, GetData, SetData, Sync
 
 from windlass.logs import get_logger
 from windlass.store.interface import ChangeType
 from windlass.store.sequences import batches
-from windlass.store.zookeeper.changelog import SEALED, TRIMMED, ChangeLog, entry_count
+from windlass.store.zookeeper.changelog import SEALED, TRIMMED, ChangeLog, Place, entry_count
 from windlass.store.zookeeper.connection import Connection
-from windlass.store.zookeeper.layout import EntryNode, MalformedZnodeError, Paths, decode_entry, decode_object
+from windlass.store.zookeeper.large_entries import LargeEntries
+from windlass.store.zookeeper.layout import (
+    EntryNode,
+    MalformedZnodeError,
+    Paths,
+    decode_entry,
+    decode_object,
+    encode_entry,
+)
 from windlass.store.zookeeper.reply import Reply
 
 BATCH = 128
 KEPT_SEGMENTS = 2
 """The open segment and the one before stay: `Versions` trusts what it remembers for that long."""
+NO_BLOB = "trimmed"
+"""What an entry names instead of the value that it has lost. No blob has this name."""
 log = get_logger(__name__)
 
 
@@ -27,6 +37,7 @@ class Trimmer:
         self._connection = connection
         self._log = change_log
         self._paths = paths
+        self.large_entries = LargeEntries()
 
     async def trim(self, keep: int) -> None:
         """Drop the oldest segments, as many as leave at least `keep` changes."""
@@ -43,6 +54,21 @@ class Trimmer:
             newer += entry_count(stat)
         for number, version in reversed(expired):
             await self._drop(number, version)
+            self.large_entries.forget_before(Place(number + 1, 0))
+
+    async def trim_large_values(self) -> None:
+        """Drop the values of this process's older large entries. The entries stay."""
+        while excess := self.large_entries.excess(BATCH):
+            requests = [
+                SetData(self._paths.entry(*large.place), encode_entry(large.entry._replace(blob=NO_BLOB)), -1)
+                for large in excess
+                if large.is_inline
+            ]
+            for reply in await self._connection.replies(requests):
+                _tolerate(reply)
+            for large in excess:
+                await self._drop_blobs(large.entry)
+            self.large_entries.forget(excess)
 
     async def _drop(self, segment: int, version: int) -> None:
         path = self._paths.segment(segment)
@@ -70,10 +96,13 @@ class Trimmer:
 
     async def _drop_blobs(self, entry: EntryNode) -> None:
         """Delete the large values that an entry names unless the object still has them."""
-        blobs = {entry.blob, entry.previous} - {""}
+        blobs = {entry.blob, entry.previous} - {"", NO_BLOB}
         if not blobs:
             return
-        (reply,) = await self._connection.replies([GetData(self._paths.object(entry.key), None)])
+        path = self._paths.object(entry.key)
+        # A server that is behind would not show that the object has the blob.
+        synced, reply = await self._connection.replies([Sync(path), GetData(path, None)])
+        synced.get()
         if reply.error is None:
             try:
                 node = decode_object(reply.value[0])

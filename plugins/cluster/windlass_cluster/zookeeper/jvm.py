@@ -76,6 +76,8 @@ SETTINGS = {
     "standaloneEnabled": "false",
     "reconfigEnabled": "true",
     "dataDir": "./data",
+    # Logs are purged only with their snapshots, and the default lets each grow to 4 GB.
+    "snapSizeLimitInKb": 256 << 10,
     "autopurge.purgeInterval": 1,
     "autopurge.snapRetainCount": 3,
     "maxClientCnxns": 0,

@@ -25,6 +25,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper import jvm
 from windlass_cluster.zookeeper.catching_up import CopyLimit
+from windlass_cluster.zookeeper.log_space import reserve_log_space
 from windlass_cluster.zookeeper.member_dir import KEY_STORE, MemberDir
 from windlass_cluster.zookeeper.membership import reconcile
 from windlass_cluster.zookeeper.observation import locked, observe, why_removed
@@ -60,6 +61,7 @@ class Keeper:
                 beat()
                 if self._responses and self._silence.measure(self._jvm.pid, self._responses) >= HUNG_SECONDS:
                     raise WindlassError(f"the JVM has not responded for {HUNG_SECONDS:g} s")
+                reserve_log_space(self._member_dir.directory)
                 try:
                     self._check()
                 except (WindlassError, OSError) as error:  # the member must serve on, also with a full disk

@@ -19,6 +19,7 @@ from windlass.errors import (
     MethodNotAllowedError,
     NotFoundError,
     RequestTimeoutError,
+    StoreFullError,
     StoreUnavailableError,
     UnavailableError,
     UnknownOutcomeError,
@@ -35,6 +36,8 @@ def as_api_error(error: BaseException) -> ApiError:
     if isinstance(error, ApiError):
         return error
     retry = ErrorDetails(retry_after_seconds=1)
+    if isinstance(error, StoreFullError):  # without a time to retry, clients show it at once
+        return UnavailableError(f"nothing was written: {error}")
     if isinstance(error, StoreUnavailableError):
         return UnavailableError(f"the store cannot be reached, nothing was written: {error}", details=retry)
     if isinstance(error, UnknownOutcomeError):

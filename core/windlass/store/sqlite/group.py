@@ -27,12 +27,6 @@ SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'changes'), 0),
     (SELECT json_group_array(json_array(position, revision, create_revision)) FROM asked CROSS JOIN objects USING (key))
 """
 """Selects the newest revision and the revisions of some keys. CROSS JOIN makes SQLite look up each key."""
-NEWEST_BEYOND = """
-SELECT revision FROM (
-    SELECT revision, sum(length(key) + length(value)) OVER (ORDER BY revision DESC) AS total FROM changes
-) WHERE total > ? LIMIT 1
-"""
-"""Selects the newest change that does not fit into a number of bytes. `length` does not read a value."""
 UPSERT = (
     " ON CONFLICT (key) DO UPDATE SET value = excluded.value, revision = excluded.revision, "
     "create_revision = excluded.create_revision"
@@ -168,17 +162,7 @@ class Group:
 
 def compact(connection: sqlite3.Connection, keep: int) -> None:
     """Drop all but the newest `keep` changes."""
-    _drop_changes(connection, last_revision(connection) - keep)
-
-
-def compact_to_bytes(connection: sqlite3.Connection, keep_bytes: int) -> None:
-    """Drop all but the newest changes that together have `keep_bytes`."""
-    row = connection.execute(NEWEST_BEYOND, (keep_bytes,)).fetchone()
-    if row is not None:
-        _drop_changes(connection, row[0])
-
-
-def _drop_changes(connection: sqlite3.Connection, bound: int) -> None:
+    bound = last_revision(connection) - keep
     if bound > 0:
         connection.execute("DELETE FROM changes WHERE revision <= ?", (bound,))
         connection.execute("UPDATE compaction SET revision = max(revision, ?)", (bound,))

@@ -14,8 +14,8 @@ MIN_UNUSED_BYTES = 32 << 20
 """More than the change log frees and takes again in its cycle."""
 MAX_USED_BYTES = 256 << 20
 """Commits wait while the data is copied. With more, leaders could lose their Leases meanwhile."""
-COPIES = 3
-"""The space that VACUUM needs, in copies of the data: a temporary one, one in the WAL, and a margin."""
+COPIES = 2
+"""The space that VACUUM needs, in copies of the data: one in the WAL, and a temporary one on some disk."""
 log = get_logger(__name__)
 
 

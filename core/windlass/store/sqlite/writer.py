@@ -5,7 +5,6 @@ too little of the reserve for more urgent writes.
 """
 
 import sqlite3
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
@@ -14,9 +13,9 @@ from windlass.errors import StoreFullError, StoreUnavailableError
 from windlass.logs import get_logger
 from windlass.store.encryption import Cipher, UndecryptableError
 from windlass.store.interface import Change
-from windlass.store.sqlite import database
+from windlass.store.sqlite import compaction, database
 from windlass.store.sqlite.file import describe_failure, write_lock
-from windlass.store.sqlite.group import Group, Operation, Outcome, Request, compact, compact_to_bytes
+from windlass.store.sqlite.group import Group, Operation, Outcome, Request
 from windlass.store.sqlite.reserve import Reserve
 from windlass.store.sqlite.shrinking import shrink_if_sparse
 from windlass.store.urgency import Urgency, urgency_of
@@ -25,16 +24,7 @@ CHECKPOINT_BYTES = 512 * 1024
 """A checkpoint runs after this many bytes of values. It takes a few milliseconds, while the loop sends responses."""
 MIN_CHANGE_BYTES = 768
 """What a smaller value counts as, because it writes whole pages all the same."""
-COMPACT_EVERY = 20_000
-COMPACT_EVERY_BYTES = 8 << 20
-KEEP_CHANGES = 50_000
-KEEP_BYTES = 16 << 20
 KEEP_BYTES_WHEN_FULL = 128 << 10
-KEEP_SECONDS = 300.0
-"""Changes stay for one to two such periods, unless there are too many.
-
-Otherwise a quiet cluster's file grows for days.
-"""
 log = get_logger(__name__)
 
 
@@ -61,11 +51,8 @@ class Writer:
         """Whether the reserve has extended the file since the last checkpoint."""
         self.failure: StoreUnavailableError | None = None
         """Why the latest failed transaction failed. The store clears it."""
-        self._since_compaction = 0
-        self._bytes_since_compaction = 0
+        self._compactor = compaction.Compactor(self._connection)
         self._bytes_since_checkpoint = 0
-        self._period = (time.monotonic(), database.last_revision(self._connection))
-        """When the current period began, and the revision at that time."""
         self._has_old_history = True
         """Whether the change log may be that of a release which did not limit its bytes."""
 
@@ -102,7 +89,7 @@ class Writer:
             self._extend()
             if self._has_old_history:
                 with self._transaction():
-                    compact_to_bytes(self._connection, KEEP_BYTES)
+                    self._compactor.keep_bytes(compaction.KEEP_BYTES)
                 self._has_old_history = False
             if self._add_to_reserve():
                 return True
@@ -175,7 +162,7 @@ class Writer:
             sizes = [max(len(outcome.value), MIN_CHANGE_BYTES) for outcome in outcomes if isinstance(outcome, Change)]
             if sizes and fits is not None and not fits():
                 raise _TooLittleLeftError
-            self._compact_if_due(len(requests), sum(sizes))
+            self._compactor.note(len(requests), sum(sizes))
         self._bytes_since_checkpoint += sum(sizes)
         return outcomes
 
@@ -190,21 +177,6 @@ class Writer:
                 self._connection.execute("ROLLBACK")
             raise
 
-    def _compact_if_due(self, commits: int, size_bytes: int) -> None:
-        self._since_compaction += commits
-        if self._since_compaction >= COMPACT_EVERY:
-            compact(self._connection, KEEP_CHANGES)
-            self._since_compaction = 0
-        self._bytes_since_compaction += size_bytes
-        if self._bytes_since_compaction >= COMPACT_EVERY_BYTES:
-            compact_to_bytes(self._connection, KEEP_BYTES)
-            self._bytes_since_compaction = 0
-        began, first = self._period
-        if time.monotonic() - began >= KEEP_SECONDS:
-            last = database.last_revision(self._connection)
-            compact(self._connection, last - first)
-            self._period = (time.monotonic(), last)
-
     def _free_space(self) -> None:
         """Empty the WAL. If the disk is full, also give up the reserve's rows and nearly all history."""
         assert self._reserve is not None
@@ -212,7 +184,7 @@ class Writer:
         if self._reserve.is_disk_full:
             with self._transaction():
                 self._reserve.release()
-                compact_to_bytes(self._connection, KEEP_BYTES_WHEN_FULL)
+                self._compactor.keep_bytes(KEEP_BYTES_WHEN_FULL)
             self._checkpoint("RESTART")
 
     def _add_to_reserve(self) -> bool:

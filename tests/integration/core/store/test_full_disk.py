@@ -105,6 +105,8 @@ async def test_the_server_accepts_status_and_deletions_on_a_full_disk_and_after_
             count, rejection = await create_until_rejected(server)
             assert count > 10
             assert rejection.status == 503
+            assert b"nothing was written: the disk of" in rejection.body
+            assert b"cannot be reached" not in rejection.body
             assert b"is full, and the store keeps its last space for deletions and status" in rejection.body
             assert await server.text("/readyz") == "ok"
         async with serving(disk) as server:
@@ -127,15 +129,15 @@ async def test_the_reserve_outlasts_any_number_of_writes_and_is_refilled(disk, s
     await eventually(lambda: has_reserve(disk))
     with flooded(disk):
         results = await asyncio.gather(
-            *(store.create(f"core/events/default/{number}", bytes(50_000)) for number in range(200)),
+            *(store.create(f"core/events/default/{number}", bytes(200_000)) for number in range(50)),
             return_exceptions=True,
         )
         assert {type(result) for result in results} == {int, StoreFullError}
         stored = await store.list("core/events/")
         assert sorted(item.revision for item in stored.items) == [one for one in results if isinstance(one, int)]
         renewed = await store.create(LEASE, bytes(4000))
-        for number in range(400):  # more than the WAL holds
-            renewed = await store.update(LEASE, b"%20000d" % number, revision=renewed)
+        for number in range(100):  # more than the WAL holds
+            renewed = await store.update(LEASE, b"%80000d" % number, revision=renewed)
         marked = b'{"metadata":{"deletionTimestamp":"2027-01-01T00:00:00Z"},' + large[1:]
         revision = await store.update("core/configmaps/default/large", marked, revision=revision)
         await store.delete("core/configmaps/default/large", revision=revision)

@@ -7,7 +7,7 @@ import pytest
 from windlass.errors import KeyExistsError, StoreUnavailableError
 from windlass.store.encryption import Cipher
 from windlass.store.sqlite import committer as committing
-from windlass.store.sqlite import database, writer
+from windlass.store.sqlite import compaction, database, writer
 from windlass.store.sqlite.file import open_database
 from windlass.store.sqlite.group import Operation, Probe
 
@@ -65,12 +65,12 @@ async def test_closing_finishes_the_queued_commits(committer):
         ({}, [0, 0, 0, 0]),
         ({"COMPACT_EVERY": 2, "KEEP_CHANGES": 1}, [0, 1, 1, 3]),
         ({"KEEP_SECONDS": 0}, [0, 1, 2, 3]),
-        ({"COMPACT_EVERY_BYTES": 2 * writer.MIN_CHANGE_BYTES, "KEEP_BYTES": 2}, [0, 1, 1, 3]),
+        ({"COMPACT_EVERY_BYTES": 2 * writer.MIN_CHANGE_BYTES, "KEEP_BYTES": 2, "KEEP_SHARE": 0}, [0, 0, 0, 2]),
     ],
 )
 async def test_history_is_compacted_by_count_age_and_size(committer, connection, monkeypatch, limits, compacted):
     for name, value in limits.items():
-        monkeypatch.setattr(writer, name, value)
+        monkeypatch.setattr(compaction, name, value)
     for number, revision in enumerate(compacted):
         await committer.commit(Operation(str(number), b"1"))
         assert database.compacted_revision(connection) == revision

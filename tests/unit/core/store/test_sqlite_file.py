@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass.store.sqlite import SqliteStore, writer
+from windlass.store.sqlite import SqliteStore, compaction
 from windlass.store.sqlite.writer import CHECKPOINT_BYTES
 
 READ = """
@@ -61,13 +61,13 @@ async def test_a_commit_just_before_close_is_kept(tmp_path):
 
 async def test_a_quiet_store_keeps_only_the_changes_of_the_last_two_periods(tmp_path, monkeypatch):
     now = SimpleNamespace(seconds=0.0)
-    monkeypatch.setattr(writer, "time", SimpleNamespace(monotonic=lambda: now.seconds))
+    monkeypatch.setattr(compaction, "time", SimpleNamespace(monotonic=lambda: now.seconds))
     store = SqliteStore(tmp_path / "state.db")
     await store.start()
     try:
         for key in "abcde":
             await store.create(key, b"{}")
-            now.seconds += writer.KEEP_SECONDS / 2
+            now.seconds += compaction.KEEP_SECONDS / 2
     finally:
         await store.close()
     with closing(sqlite3.connect(tmp_path / "state.db")) as connection:

@@ -3,6 +3,7 @@
 from windlass.testing.conformance.runtime_devices import RuntimeDevicesConformance
 from windlass.testing.conformance.runtime_features import RuntimeFeaturesConformance
 from windlass.testing.conformance.runtime_images import RuntimeImagesConformance
+from windlass.testing.conformance.runtime_layers import RuntimeLayersConformance
 from windlass.testing.conformance.runtime_security import RuntimeSecurityConformance
 
 
@@ -11,7 +12,8 @@ def own_tests(*suites):
     return [name for suite in suites for name in vars(suite) if name.startswith("test_")]
 
 
-OF_CONFINEMENT = own_tests(
+OF_KEPT_LAYERS = own_tests(RuntimeLayersConformance)
+OF_CONFINEMENT = OF_KEPT_LAYERS + own_tests(
     RuntimeSecurityConformance, RuntimeImagesConformance, RuntimeFeaturesConformance, RuntimeDevicesConformance
 )
 OF_PERSISTENT_VOLUMES = ["test_what_is_written_stays_for_the_next_pod"]

@@ -6,6 +6,7 @@ from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.containerd import running_containerd, started_driver
 from tests.support.slow_readers import SlowReaders
+from tests.support.suites import OF_KEPT_LAYERS, without
 from windlass.testing.conformance.runtime import RuntimeConformance
 
 pytestmark = [pytest.mark.long, pytest.mark.containerd, pytest.mark.busybox]
@@ -17,6 +18,7 @@ def containerd():
         yield daemon
 
 
+@without(*OF_KEPT_LAYERS)
 class TestContainerd(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
     unread_input_bytes = 0  # containerd waits for ever to write them
     follows_runc = True

@@ -46,8 +46,9 @@ class TestDocker(AttachesBeforeStart, ComposeFeatures, SlowReaders, CdiOnRuntime
     follows_runc = True
 
     @pytest.fixture
-    async def driver(self, dockerd):
-        driver = build({"endpoint": dockerd.endpoint, "node_name": "node-1"})
+    async def driver(self, dockerd, tmp_path_factory):
+        state_dir = tmp_path_factory.mktemp("state")
+        driver = build({"endpoint": dockerd.endpoint, "node_name": "node-1", "state_dir": str(state_dir)})
         await driver.start()
         yield driver
         await driver.close()

@@ -14,7 +14,7 @@ from tests.support.early_attach import AttachesBeforeStart
 from tests.support.manual import text_of
 from tests.support.registries import fake_registry
 from tests.support.saved_images import Saved, entry, layer
-from tests.support.suites import OF_CONFINEMENT, without
+from tests.support.suites import OF_CONFINEMENT, OF_KEPT_LAYERS, without
 from windlass import NodeContext, RuntimeDriverError
 from windlass.cli.scaffold import Scaffold
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, Mount
@@ -30,7 +30,7 @@ IN_CI = {"test_seccomp", "test_a_terminal_has_the_size_that_it_was_given", "test
 OF_OTHER_FEATURES = [name for name in OF_CONFINEMENT if "cdi" in name or "user_namespace" in name]
 
 
-@without(*OF_OTHER_FEATURES)
+@without(*OF_OTHER_FEATURES, *OF_KEPT_LAYERS)
 class ExecutorTests(RuntimeConformance):
     """What every executor gets from Windlass."""
 

@@ -4,7 +4,7 @@ A runtime cannot obey a field that is newer than itself, so the agent uses each 
 reports it. Otherwise the pod does not start, or is not resized, and its status or an Event gives the reason.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol, runtime_checkable
@@ -55,6 +55,8 @@ class RuntimeFeatures:
       with a warning on a node with SELinux.
     - `enforces`: the restrictions that it applies. A container that has another one starts with the warning
       `NotEnforced`. With None, a container that has any starts with the warning `EnforcementUnknown`.
+    - `kept_layers`: the methods of `LayerKeeping`. Without it, a Compose service loses its files outside volumes at
+      each start, and `compose up` warns of that.
     """
 
     user_namespaces: bool = False
@@ -69,6 +71,7 @@ class RuntimeFeatures:
     oci_runtimes: Mapping[str, str] = field(default_factory=dict, hash=False)
     selinux: bool = False
     enforces: frozenset[Restriction] | None = None
+    kept_layers: bool = False
 
 
 @runtime_checkable
@@ -113,6 +116,52 @@ class Resizing(Protocol):
 
         Raise RuntimeDriverError if the pod uses more than the new memory limit.
         """
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class KeptLayer:
+    """A writable layer that outlasts containers. `name` has letters, digits and hyphens.
+
+    `container_id` is the last container that was given the layer, and may have been removed.
+    """
+
+    name: str
+    container_id: str
+    labels: Mapping[str, str]
+
+
+@runtime_checkable
+class LayerKeeping(Protocol):
+    """Optional for a runtime that reports the feature `kept_layers`: files that pass from one container to the next.
+
+    A layer has all changes to the image, including deletions, owners and modes. It lasts until `remove_kept_layer`,
+    also if its container is removed, or if the agent or the machine crashes during any call. While the container runs,
+    the layer counts in its `rootfs_bytes`.
+    """
+
+    async def keep_layer(self, layer: KeptLayer) -> None:
+        """Give a layer to a container, after stopping the one that had it. A new name creates a layer.
+
+        A container that has not started gets the layer's files, and what it flushes there must survive a power failure.
+        Otherwise, its own files replace them.
+        """
+        ...
+
+    async def label_kept_layer(self, name: str, labels: Mapping[str, str]) -> None:
+        """Replace a layer's labels. Ignore an unknown name."""
+        ...
+
+    async def list_kept_layers(self) -> Sequence[KeptLayer]:
+        """List the layers. The agent calls this for every start, so it must be cheap."""
+        ...
+
+    async def kept_layer_bytes(self, name: str) -> int:
+        """Return a layer's disk usage, or 0 for an unknown name."""
+        ...
+
+    async def remove_kept_layer(self, name: str) -> None:
+        """Stop a layer's container and delete its files, even on a full disk. Ignore an unknown name."""
         ...
 
 

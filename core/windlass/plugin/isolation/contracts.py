@@ -39,7 +39,13 @@ from windlass.plugin.interfaces.runtime import (
     HostCleaning,
     RuntimeDriver,
 )
-from windlass.plugin.interfaces.runtime_features import CdiChecking, FeatureReporting, ImageUnpacking, Resizing
+from windlass.plugin.interfaces.runtime_features import (
+    CdiChecking,
+    FeatureReporting,
+    ImageUnpacking,
+    LayerKeeping,
+    Resizing,
+)
 from windlass.plugin.interfaces.unsent_writes import VolumeUploader
 from windlass.plugin.interfaces.volume import (
     NodeVolumeDriver,
@@ -85,6 +91,7 @@ KINDS: Mapping[str, DriverKind] = {
             FeatureReporting,
             CdiChecking,
             ImageUnpacking,
+            LayerKeeping,
             Resizing,
             VolumeNaming,
             UserSwitching,

@@ -24,11 +24,14 @@ from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerState, RuntimeDriver, RuntimeEvent
 from windlass.testing.conformance.runtime_devices import RuntimeDevicesConformance
 from windlass.testing.conformance.runtime_images import RuntimeImagesConformance
+from windlass.testing.conformance.runtime_layers import RuntimeLayersConformance
 from windlass.testing.conformance.runtime_streams import RuntimeStreamsConformance
 from windlass.testing.conformance.runtime_subject import LABELS, WAIT_SECONDS
 
 
-class RuntimeConformance(RuntimeStreamsConformance, RuntimeImagesConformance, RuntimeDevicesConformance):
+class RuntimeConformance(
+    RuntimeStreamsConformance, RuntimeImagesConformance, RuntimeDevicesConformance, RuntimeLayersConformance
+):
     """The tests that every runtime must pass. Each test creates and removes its own pods."""
 
     async def test_status_names_the_runtime(self, driver: RuntimeDriver) -> None:

@@ -38,7 +38,7 @@ from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_hostlib.presence import Outcome, Presence
 from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
-from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate
+from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate, upper_directories
 from windlass_runtime.docker.container_files import read_archive
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, UNAVAILABLE, DockerApiError, NotFound
 from windlass_runtime.docker.image_store import image_directory
@@ -59,6 +59,7 @@ from windlass_runtime.docker.sdk import SdkEngine
 from windlass_runtime.docker.stats import StatsReader
 from windlass_runtime.docker.users import Users
 from windlass_runtime.docker.volumes import fill_volumes, mount_as_volumes, remove_copies
+from windlass_runtime.kept_layers import GRACE_LABEL, KeepsLayers, KeptLayers
 from windlass_runtime.linux import capabilities
 from windlass_runtime.oom import lowest_oom_score_adj
 from windlass_runtime.owned_images import OwnedImages
@@ -71,7 +72,6 @@ CONCURRENT_STARTS = 8
 START_HOLD_SECONDS = 3.0
 """A start that takes longer may hang, and no longer counts towards CONCURRENT_STARTS."""
 KILL_WAIT_SECONDS = 10.0
-GRACE_LABEL = "io.kubernetes.pod.terminationGracePeriod"
 DETACHED_SECONDS = 2.0
 """If a container still runs this long after its streams have ended, the client has only detached."""
 OOM_GROUP_SECONDS = 15.0
@@ -80,7 +80,7 @@ EVENTS = {"start": "started", "die": "stopped", "destroy": "removed", "oom": "oo
 log = get_logger(__name__)
 
 
-class DockerDriver(NamedVolumes):
+class DockerDriver(NamedVolumes, KeepsLayers):
     """Runs pods on a Docker daemon. `state_dir` is a directory on the file system of the pods' volumes."""
 
     def __init__(
@@ -100,6 +100,10 @@ class DockerDriver(NamedVolumes):
         self._scratch = Scratch(engine, place.node_name)
         self._users = Users(engine, self._scratch)
         self._gateways = Gateways(engine, place)
+        self._kept = KeptLayers(
+            state_dir, status=self.container_status, stop=self.stop_container, locate=self._upper_of
+        )
+        self._can_keep_layers = False
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._predecessors: dict[str, Sequence[ContainerStatus]] = {}
         """The earlier attempts of each container that is yet to start."""
@@ -123,6 +127,9 @@ class DockerDriver(NamedVolumes):
         self._version = str(info.get("ServerVersion") or "unknown")
         await self._images.ensure_sandbox_image()
         await self._scratch.collect()
+        if self._state_dir is not None:
+            self._can_keep_layers = await asyncio.to_thread(upper_directories.are_reachable, info)
+            await self._kept.finish_removals()
         self._prepared = True
 
     async def _read_info(self) -> Mapping[str, Any]:
@@ -191,7 +198,7 @@ class DockerDriver(NamedVolumes):
         if self._may_info_be_stale:
             self._may_info_be_stale = False
             await self._read_info()
-        return {"": self._features}
+        return {"": replace(self._features, kept_layers=self._can_keep_layers)}
 
     async def check_cdi(self, config: ContainerConfig) -> None:
         """Raise RuntimeDriverError if the daemon cannot apply a container's CDI edits."""
@@ -384,6 +391,7 @@ class DockerDriver(NamedVolumes):
 
     async def remove_container(self, container_id: str) -> None:
         """Remove a container with its anonymous volumes."""
+        await self._kept.release(container_id)
         self._predecessors.pop(container_id, None)
         self._inventory.touch(container_id)
         try:
@@ -395,6 +403,12 @@ class DockerDriver(NamedVolumes):
             if "already in progress" not in error.explanation or not await self._inventory.wait_removed(container_id):
                 raise RuntimeDriverError(f"cannot remove {container_id[:12]}: {error.explanation}") from error
         self._inventory.changed(container_id, "destroy")
+
+    async def _upper_of(self, container_id: str) -> Path:
+        attrs = await self._inventory.inspect(container_id)
+        if attrs is None:
+            raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="NotFound")
+        return await asyncio.to_thread(upper_directories.upper_of, attrs, self._info)
 
     async def container_status(self, container_id: str) -> ContainerStatus | None:
         """Describe the container."""

@@ -24,8 +24,8 @@ def image_directory(info: Mapping[str, Any]) -> str:
     data_root = str(info.get("DockerRootDir") or "")
     if CONTAINERD_STORE not in (info.get("DriverStatus") or ()):
         return data_root
-    socket = Path((info.get("Containerd") or {}).get("Address") or SYSTEM_SOCKET)  # Docker reports it since 27
-    if found := _snapshotter_root(socket, str(info.get("Driver"))):
+    socket = containerd_socket(info)
+    if found := snapshotter_root(socket, str(info.get("Driver"))):
         return found
     # A containerd that dockerd starts itself is in `data-root`.
     is_system = socket.resolve() == SYSTEM_SOCKET.resolve() and SYSTEM_ROOT.is_dir()
@@ -34,7 +34,12 @@ def image_directory(info: Mapping[str, Any]) -> str:
     return assumed
 
 
-def _snapshotter_root(socket: Path, snapshotter: str) -> str:
+def containerd_socket(info: Mapping[str, Any]) -> Path:
+    """Return the address of a daemon's containerd, which Docker reports since 27."""
+    return Path((info.get("Containerd") or {}).get("Address") or SYSTEM_SOCKET)
+
+
+def snapshotter_root(socket: Path, snapshotter: str) -> str:
     """Return the directory that a snapshotter reports, or ''. The query needs the program `ctr`, and usually root."""
     selector = f'type=="{CONTAINERD_STORE[1]}",id=="{snapshotter}"'
     command = ["ctr", f"--address={socket}", "plugins", "list", "--detailed", selector]

@@ -10,6 +10,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStats
 from windlass_runtime.docker import translate
 from windlass_runtime.docker.engine import DockerEngine
+from windlass_runtime.docker.upper_directories import reported_upper
 from windlass_runtime.usage import Usage, log_bytes, read_usage, tree_bytes
 
 DISK_SECONDS = 60.0
@@ -17,14 +18,6 @@ DISK_SECONDS = 60.0
 SIZE_WAIT_SECONDS = 2.0
 """How long a sample waits for the daemon to measure layers. Later results go into the next sample."""
 log = get_logger(__name__)
-
-
-def _upper_dir(attrs: Mapping[str, Any]) -> str:
-    """Return a container's writable layer.
-
-    Only the classic overlay2 store reports it; the containerd store does not.
-    """
-    return str(((attrs.get("GraphDriver") or {}).get("Data") or {}).get("UpperDir", ""))
 
 
 class StatsReader:
@@ -46,7 +39,7 @@ class StatsReader:
     async def read(self, containers: Sequence[Mapping[str, Any]]) -> list[ContainerStats]:
         """Measure every running container."""
         running = [a for a in containers if a["State"].get("Running") and a["State"].get("Pid")]
-        await self._refresh_reported([a["Id"] for a in running if not _upper_dir(a)])
+        await self._refresh_reported([a["Id"] for a in running if not reported_upper(a)])
         found = await asyncio.to_thread(self._read_all, running)
         kept = {a["Id"] for a in running}
         self._disk = {k: v for k, v in self._disk.items() if k in kept}
@@ -100,7 +93,7 @@ class StatsReader:
         now = self._clock.monotonic()
         known = self._disk.get(attrs["Id"])
         if known is None or now - known[0] >= DISK_SECONDS:
-            layer = _upper_dir(attrs)
+            layer = reported_upper(attrs)
             rootfs = tree_bytes(Path(layer)) if layer and Path(layer).is_dir() else -1
             known = (now, rootfs, log_bytes(str(attrs.get("LogPath") or "")))
             self._disk[attrs["Id"]] = known

@@ -85,6 +85,7 @@ class ExecutorDriver(ProcessDriver):
             cdi=False,
             cdi_tmpfs=False,
             ulimits=False,
+            kept_layers=False,  # an executor may put its own layer on top, as gVisor does
             strict_groups=Restriction.USER in self._executor.enforces,
             enforces=ALWAYS_ENFORCED.union(self._executor.enforces),
         )

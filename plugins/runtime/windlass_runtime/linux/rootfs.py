@@ -122,7 +122,7 @@ def _mount_image(directory: Path, config: Mapping[str, Any], mounts: Volumes, us
         user_namespaces.create_files_as(config["first_host_id"])
         lower = _map_layers(lower, layers, directory / "layers", user_namespace)
         layers = directory / "layers"
-    _overlay(directory, root, lower, layers, in_memory=config["lower"] == "/")
+    _overlay(directory, root, lower, layers, in_memory=config["lower"] == "/", is_kept=bool(config.get("keeps_layer")))
     top = os.open(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     for mount, copy in mounts:
         if mount.get("fill_from_image") and config["lower"] != "/" and user_namespace is None:
@@ -216,7 +216,7 @@ def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set
     return tags
 
 
-def _overlay(directory: Path, root: Path, lower: str, layers: Path, *, in_memory: bool) -> None:
+def _overlay(directory: Path, root: Path, lower: str, layers: Path, *, in_memory: bool, is_kept: bool) -> None:
     """Mount a writable layer over the image.
 
     Over the host's root it must be `in_memory`, because layers must not overlap.
@@ -230,7 +230,12 @@ def _overlay(directory: Path, root: Path, lower: str, layers: Path, *, in_memory
     for name in ("upper", "work"):
         (scratch / name).mkdir(exist_ok=True)
     os.chdir(layers)
-    mount_overlay(root, overlay_options(lower, scratch))  # a container's writes need not survive a machine crash
+    options = overlay_options(lower, scratch)
+    if is_kept and not in_memory:
+        # With an index, the layer would depend on the work directory, and on the inodes of the image.
+        sys_.mount("overlay", str(root), "overlay", data=f"{options},index=off")
+    else:
+        mount_overlay(root, options)  # its writes need not survive a machine crash
 
 
 def mount_overlay(target: Path, options: str) -> None:

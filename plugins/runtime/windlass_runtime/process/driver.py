@@ -11,6 +11,7 @@ On cgroup v2 it enables the controllers `cpu`, `memory` and `pids`, and leaves t
 
 import asyncio
 import contextlib
+import json
 import os
 import platform
 import signal
@@ -23,6 +24,7 @@ from typing import Any
 from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import within
 from windlass.clock import SystemClock
+from windlass.plugin.hostfs.files import sync_directory, write_atomically
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.pulls import PullProgress
@@ -41,13 +43,14 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
-from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import KeptLayer, Restriction, RuntimeFeatures
 from windlass_hostlib.workers import DirectoryWatch, LogFiles, PodUsage
 from windlass_oci import platforms
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_oci.registries.transport import STALL_SECONDS, Network
 from windlass_runtime import pause, pod_cgroups
 from windlass_runtime.ids import digest
+from windlass_runtime.kept_layers import KeepsLayers, KeptLayers
 from windlass_runtime.linux import capabilities, cgroups, pausing, user_namespaces, waiter
 from windlass_runtime.process import isolation
 from windlass_runtime.process.commands import Commands
@@ -73,7 +76,7 @@ from windlass_runtime.process.translate import (
 KILL_WAIT_SECONDS = 10.0
 
 
-class ProcessDriver:
+class ProcessDriver(KeepsLayers):
     """Containers as processes. `settings.isolated` False means plain processes.
 
     `executor/driver.py` extends this class for third parties' runtimes.
@@ -96,6 +99,9 @@ class ProcessDriver:
         self._commands = Commands(self._launcher, self._records, clock)
         self._stats = StatsReader(self._records, clock)
         self._pod_cgroups = pod_cgroups.PodCgroups()
+        self._kept = KeptLayers(
+            state_dir, status=self.container_status, stop=self.stop_container, locate=self._upper_of
+        )
         self._adoptions: list[asyncio.Task[Any]] = []
 
     async def start(self) -> None:
@@ -106,6 +112,7 @@ class ProcessDriver:
                 "capability (systemd: add it to CapabilityBoundingSet; in a container: --cap-add SYS_PTRACE)"
             )
         await asyncio.to_thread(self._prepare)
+        await self._kept.finish_removals()
         for sandbox in await self.list_pod_sandboxes():
             if sandbox.ready:
                 self._watch_sandbox(sandbox.id)
@@ -179,6 +186,7 @@ class ProcessDriver:
             freezing=True,
             ulimits=True,
             cdi_tmpfs=True,
+            kept_layers=True,
             enforces=frozenset(Restriction) - {Restriction.APPARMOR, Restriction.RUNTIME_HANDLER},
         )
         return {"": features}
@@ -399,7 +407,8 @@ class ProcessDriver:
         return True
 
     async def remove_container(self, container_id: str) -> None:
-        """Kill a container if needed, and remove its record, log and writable layer."""
+        """Kill a container if needed, and remove its record, log and writable layer, unless that is kept."""
+        await self._kept.release(container_id)
         found = self._records.container(container_id)
         if found is None or found.state is not ContainerState.EXITED:
             await self.stop_container(container_id, 0)
@@ -409,6 +418,20 @@ class ProcessDriver:
         self._commands.forget(container_id)
         if found is not None:
             self._hub.emit("removed", found.sandbox_id, container_id)
+
+    async def keep_layer(self, layer: KeptLayer) -> None:
+        """Give a layer to a container. Its record has to last as well, because the layer is found through it."""
+        directory = self._records.container_dir(layer.container_id)
+        try:
+            await asyncio.to_thread(_mark_as_kept, directory)
+        except OSError as error:
+            raise RuntimeDriverError(
+                f"cannot keep the files of container {layer.container_id[:12]}: {error}"
+            ) from error
+        await super().keep_layer(layer)
+
+    async def _upper_of(self, container_id: str) -> Path:
+        return self._records.container_dir(container_id).absolute() / "scratch" / "upper"
 
     async def container_status(self, container_id: str) -> ContainerStatus | None:
         """Describe the container."""
@@ -527,6 +550,13 @@ class ProcessDriver:
     def events(self) -> AsyncIterator[RuntimeEvent]:
         """Yield events as they happen."""
         return self._hub.follow()
+
+
+def _mark_as_kept(directory: Path) -> None:
+    record = read_json(directory / "config.json")
+    if record is not None and not record.get("keeps_layer"):  # a launch in progress has this file as its lock
+        write_atomically(directory / "config.json", json.dumps({**record, "keeps_layer": True}), sync=True)
+        sync_directory(directory.parent)
 
 
 def _signal(pid: int, number: int, *, group: bool = False) -> None:

@@ -19,6 +19,7 @@ class Urgency(IntEnum):
 
     NEW_DATA = 0
     SMALL_CHANGE = 1
+    """Also a status that grows by much, so that it cannot take the space of all others."""
     STATUS = 2
     RELEASE = 3
     """A deletion, a step towards one, or a change that needs no more space."""
@@ -48,7 +49,7 @@ def urgency_of(key: str, old: bytes | None, new: bytes | None) -> Urgency:
     if is_small and _is_terminating(after):
         return Urgency.RELEASE
     if before.get("status") != after.get("status") and before.get("spec") == after.get("spec"):
-        return Urgency.STATUS
+        return Urgency.STATUS if is_small else Urgency.SMALL_CHANGE
     return Urgency.SMALL_CHANGE if is_small else Urgency.NEW_DATA
 
 

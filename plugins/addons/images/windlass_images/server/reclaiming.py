@@ -48,6 +48,20 @@ def _listed_blobs(records: Iterable[Obj]) -> Counter[str]:
     return Counter(digest for record in records for digest in record["spec"]["blobs"])
 
 
+def _choose(candidates: Sequence[_Candidate], missing_bytes: int) -> list[_Candidate]:
+    """Return the candidates that free enough, or none. Each is spared if the longer unused ones suffice without it."""
+    surplus = sum(candidate.freed_bytes for candidate in candidates) - missing_bytes
+    if surplus < 0:
+        return []
+    chosen = []
+    for candidate in sorted(candidates, key=lambda one: _unused_first(one.records))[::-1]:
+        if candidate.freed_bytes <= surplus:
+            surplus -= candidate.freed_bytes
+        else:
+            chosen.append(candidate)
+    return chosen[::-1]
+
+
 class Reclaimer:
     """Frees space on one server. The others follow with their next sweep. Every method raises ApiError and OSError."""
 
@@ -63,14 +77,7 @@ class Reclaimer:
                 found, unlisted_bytes = await self._survey(namespace)
                 candidates += found
                 missing_bytes -= unlisted_bytes  # the next sweep frees them
-        chosen = []
-        for candidate in sorted(candidates, key=lambda one: _unused_first(one.records)):
-            if missing_bytes > 0 and candidate.freed_bytes:
-                chosen.append(candidate)
-                missing_bytes -= candidate.freed_bytes
-        if missing_bytes > 0:
-            return False
-        removed = [await self._remove(candidate, cause) for candidate in chosen]
+        removed = [await self._remove(candidate, cause) for candidate in _choose(candidates, missing_bytes)]
         return any(removed)
 
     async def free_records(self, namespace: str, cause: str) -> bool:

@@ -11,7 +11,7 @@ import pytest_asyncio
 
 from tests.support.pushed import control_plane, image_of
 from windlass import TooLargeError
-from windlass.apis.resources import EVENTS, PODS
+from windlass.apis.resources import EVENTS, NAMESPACES, PODS
 from windlass.clock import rfc3339
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES, PushedReference
@@ -122,6 +122,23 @@ async def test_an_image_that_is_used_or_pushed_meanwhile_stays(shelf, monkeypatc
     with pytest.raises(TooLargeError):
         await shelf.push("d")
     assert await shelf.tags() == {"a", "b", "c"}
+
+
+async def test_a_layer_that_another_push_has_found_stays(shelf, admin, plane, monkeypatch):
+    await shelf.store(a=9, b=5, c=3)
+    found = {tag: shelf.images[tag].blobs[-1].digest for tag in "ab"}
+    await admin.raw("HEAD", f"/v2/{shelf.namespace}/web/blobs/{found['a']}")
+    remove = reclaiming.Reclaimer._remove
+
+    async def find_first(*arguments):
+        await admin.raw("HEAD", f"/v2/{shelf.namespace}/web/blobs/{found['b']}")
+        return await remove(*arguments)
+
+    monkeypatch.setattr(reclaiming.Reclaimer, "_remove", find_first)
+    await shelf.push("d")
+    owner = (await admin.get(NAMESPACES, shelf.namespace))["metadata"]["uid"]
+    assert blobs.Blobs(plane.root, owner, {}).missing(found.values()) == []
+    assert "a" in await shelf.tags(), "removing it would have freed too little"
 
 
 async def test_the_limit_on_tags_removes_an_unused_image_too(shelf, monkeypatch):

@@ -216,11 +216,12 @@ def as_nobody():
 @pytest.mark.root
 @pytest.mark.long
 def test_without_root_up_offers_a_runtime_that_runs_programs(as_nobody):
-    started = as_nobody("up", "--port", str(free_port()))
-    offer = re.search(r"Without root, `windlass (.*?)` .* `image: (\w+)`", started.stdout + started.stderr)
-    as_nobody("down")
-    as_nobody(*offer[1].split())
-    pod = pod_manifest(image=offer[2], container={"command": ["sh", "-c", f"id -u; {RUN}"]})
+    up = ["up", "--port", str(free_port())]
+    rejected = as_nobody(*up, check=False)
+    assert (rejected.returncode, "sudo" in rejected.stderr) == (1, True)
+    image, options = re.search(r"`image: (\w+)`.* add `(.*?)`", rejected.stderr).groups()
+    as_nobody(*up, *options.split())
+    pod = pod_manifest(image=image, container={"command": ["sh", "-c", f"id -u; {RUN}"]})
     as_nobody("apply", "-f", "-", "--wait", input=json.dumps(pod))
     done = as_nobody("exec", "web", "--", "id", "-u")
     assert (done.stdout, done.stderr, as_nobody("logs", "web").stdout) == ("65534\n", "", "65534\n")

@@ -55,7 +55,7 @@ class Prerequisites:
     - `daemon`: see `Daemon`.
     - `endpoint_variable`: the environment variable with which users choose the runtime's `context.config["endpoint"]`.
       `windlass restart` and the systemd unit keep its value.
-    - `auto_priority`: `--runtime auto` chooses the highest, and never one with 0. The built-in runtimes have 10 to 30.
+    - `auto_priority`: `--runtime auto` chooses the highest, and never one with 0. The built-in runtimes have up to 30.
     - `auto_warning`: what `up`, `status` and `doctor` print if `auto` chose this runtime.
     """
 

@@ -2,7 +2,6 @@
 
 import json
 import math
-import os
 import re
 from collections.abc import Mapping
 from contextlib import suppress
@@ -31,7 +30,6 @@ from windlass.cli.options import config_option, data_dir_option
 from windlass.config import PluginsConfig, load_config
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import silenced
-from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.loading.manager import PluginManager
 from windlass.tls import client_context
 from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX, PATTERN
@@ -469,26 +467,14 @@ def _prepare_control_plane(
     return known, cluster
 
 
-def _choose_runtime(requested: str, drivers: Drivers) -> str:
-    """Resolve `auto`.
-
-    Raises ConfigError if root would get a simulated node, which would unexpectedly take real pods from the cluster.
-    """
-    # The cluster's network is not known yet. The runtime's check rejects one that it cannot serve.
-    runtime = drivers.choose_runtime(requested, has_pod_network=False)
-    missing = lacking(Ability.CONTAINERS)
-    if requested == AUTO and runtime == "hollow" and missing and os.geteuid() == 0:
-        raise ConfigError(f"a node needs {missing}; {remedy()}, or use --runtime hollow to simulate containers")
-    return runtime
-
-
 def _plan(options: dict[str, Any], joining: Joining, drivers: Drivers) -> Cluster:
     config_path = options["config_path"]
     optional = {"max_pods": options["max_pods"]} if "max_pods" in options else {}
     return Cluster(
         store="",
         port=0,
-        runtime=_choose_runtime(options["runtime"], drivers),
+        # The cluster's network is not known yet. The runtime's check rejects one that it cannot serve.
+        runtime=drivers.choose_runtime(options["runtime"], has_pod_network=False),
         node_name=options["node_name"],
         node_ip=joining.own_address() if options["node_ip"] in ("", AUTO) else options["node_ip"],
         pod_cidr=options.get("pod_cidr", ""),

@@ -118,8 +118,7 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
 @click.option(
     "--allow-unisolated",
     is_flag=True,
-    help="If --runtime auto lacks the privileges for containers, run pods as plain processes instead of simulating "
-    "them.",
+    help="If --runtime auto lacks the privileges for containers, run pods as plain processes instead of failing.",
 )
 @click.option("--network", default="bridge", show_default=True, help="Name of an installed network driver, or none.")
 @click.option("--port", default=6443, show_default=True, type=click.IntRange(1, 65535), help="Port of the API server.")
@@ -228,6 +227,7 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
             if known is not None and is_member_unusable(data_dir, known):
                 start_node_alone(known, data_dir, processes, drivers, error)
             raise
+        _reject_unrequested_simulation(cluster)
         check_ingress(cluster, known, data_dir, drivers)
         api_address = _choose_api_address(context.params, cluster)
         if context.params["encrypt"] is not None or context.params["rotate_keys"]:
@@ -263,6 +263,17 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         report_degradations(cluster, data_dir)
         _suggest_single_process(cluster)
         click.echo(export_line(data_dir))
+
+
+def _reject_unrequested_simulation(cluster: Cluster) -> None:
+    """Raise ConfigError for a cluster whose runtime an earlier release chose for lack of privileges."""
+    if cluster.runtime != "hollow" or not cluster.auto_runtime:
+        return
+    command = "sudo windlass join" if cluster.joined else "sudo windlass up --runtime auto"
+    raise ConfigError(
+        "this machine only simulates its pods, because it could not run containers at its first start. "
+        f"To run them, use `windlass down` and `{command}`. To keep simulating, run `windlass up --runtime hollow`"
+    )
 
 
 def _suggest_single_process(cluster: Cluster) -> None:
@@ -340,9 +351,11 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
         if problem:
             raise ConfigError(problem)
         chosen = {name: options[name] for name in ("max_pods", "ingress", "single_process")}
+        chosen["auto_runtime"] = known.auto_runtime and options["runtime"] != known.runtime
         worker = replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
         check_single_process(worker)
         return worker
+    check_store_url(drivers.plugins, options["store"])
     remembered = context.get_parameter_source("runtime") is ParameterSource.DEFAULT_MAP
     auto_node_ip = options["node_ip"] in ("", AUTO)
     wanted = Cluster(
@@ -363,7 +376,6 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
     )
     check_single_process(wanted)
     check_drivers(drivers.plugins, {"runtime": wanted.runtime, "network": wanted.network} if wanted.has_agents else {})
-    check_store_url(drivers.plugins, wanted.store)
     if wanted.nodes:
         simulated.check_possible(wanted.nodes)
     cluster = plan_addresses(wanted, known, data_dir, started=was_started(data_dir, processes))
@@ -375,11 +387,11 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
 def _choose_runtime(options: dict[str, Any], drivers: Drivers, *, remembered: bool) -> str:
     """Return the agents' runtime, or '' if the configuration loads no host agent. Raises ConfigError."""
     if has_host_agent(drivers.plugins):
-        runtime = drivers.choose_runtime(options["runtime"], has_pod_network=options["network"] != "none")
-        falls_back = options["runtime"] == AUTO and runtime == "hollow"
-        if falls_back and options["allow_unisolated"] and "runtimes/process" in drivers.runtimes:
-            return "process"
-        return runtime
+        return drivers.choose_runtime(
+            options["runtime"],
+            has_pod_network=options["network"] != "none",
+            allow_unisolated=options["allow_unisolated"],
+        )
     if options["nodes"] or options["ingress"] or (options["runtime"] != AUTO and not remembered):
         raise ConfigError(
             f"--runtime, --nodes and --ingress need the plugin {AGENT}, which the configuration does not load"

@@ -15,6 +15,7 @@ from windlass.config import load_config
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import silenced
 from windlass.plugin import hookspecs
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass.plugin.isolation.startup import call_with_deadline
 from windlass.plugin.loading.in_use import read_extra_runtimes
@@ -120,8 +121,11 @@ class Drivers:
                     f"pods; reinstall or enable the plugin {plugin}"
                 )
 
-    def choose_runtime(self, requested: str, *, has_pod_network: bool = True) -> str:
-        """Resolve `auto` to the runtime with the highest priority on this machine. Raises ConfigError."""
+    def choose_runtime(self, requested: str, *, has_pod_network: bool = True, allow_unisolated: bool = False) -> str:
+        """Resolve `auto` to the runtime with the highest priority on this machine. Raises ConfigError.
+
+        With `allow_unisolated`, plain processes are the last resort.
+        """
         if requested != AUTO:
             return requested
         best = ""
@@ -136,9 +140,12 @@ class Drivers:
             if priority > highest:
                 best = name.removeprefix("runtimes/")
                 highest = priority
-        if not best:
-            raise ConfigError("no installed runtime can be chosen automatically on this machine; pass --runtime")
-        return best
+        if best:
+            return best
+        has_processes = "runtimes/process" in self.runtimes
+        if allow_unisolated and has_processes:
+            return "process"
+        raise ConfigError(_without_runtime(has_processes=has_processes))
 
     def auto_warning(self, cluster: Cluster) -> str:
         """Return the warning about a runtime that `auto` chose, or ''.
@@ -228,6 +235,19 @@ def report_findings(findings: Iterable[Finding]) -> str:
         elif finding.level is Level.FAILED:
             failures.append(describe(finding))
     return "\n".join(failures)
+
+
+def _without_runtime(*, has_processes: bool) -> str:
+    """Explain why `auto` finds no runtime, and list the choices."""
+    missing = lacking(Ability.CONTAINERS)
+    if missing:
+        lines = [f"containers need {missing}; {remedy()}"]
+    else:
+        lines = ["no installed runtime can be chosen automatically on this machine; pass --runtime"]
+    if missing and has_processes:
+        lines.append("To run this machine's programs (`image: host`) without isolation, add `--runtime process`.")
+    lines.append("To simulate pods without running anything, add `--runtime hollow`.")
+    return "\n".join(lines)
 
 
 def _priority_of(prerequisites: Prerequisites) -> int:

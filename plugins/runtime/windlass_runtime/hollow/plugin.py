@@ -65,21 +65,17 @@ def register_runtimes() -> Sequence[DriverRegistration]:
 
 
 def _prerequisites(_context: PrerequisitesContext) -> Prerequisites:
-    warning = "no other runtime is usable, so the hollow runtime was chosen: containers are only simulated"
+    # `auto` never chooses this runtime, but an upgraded cluster may still run with an earlier release's choice.
+    warning = "no other runtime was usable at the first start, so containers are only simulated"
     missing = lacking(Ability.CONTAINERS)
     if missing:
-        subject = "root" if missing == "root" else "that"
-        warning += (
-            f". Real ones need {missing}: run `windlass down`, then {remedy()}. "
-            f"Without {subject}, `windlass up --runtime process` runs this machine's programs in pods with "
-            "`image: host`, without isolation, volumes or a network of their own"
-        )
-    return Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
+        warning += f". Real ones need {missing}: run `windlass down`, then {remedy()} with `windlass up --runtime auto`"
+    return Prerequisites(auto_warning=warning)
 
 
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
-    """Make this the runtime that `auto` chooses when no other can run."""
+    """Register the warning for a cluster that has not asked for this runtime."""
     return [DriverRegistration("runtimes/hollow", _prerequisites)]
 
 

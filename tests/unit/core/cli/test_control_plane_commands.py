@@ -9,6 +9,7 @@ import click
 import pytest
 
 from tests.support.command_line import run_windlass
+from tests.support.privileges import simulate_root
 from windlass import version
 from windlass.cli import plugin_commands
 from windlass.cli.commands import control_plane
@@ -187,6 +188,7 @@ def test_a_cluster_that_core_cannot_stop_is_left_alone(data_dir, command, store,
 
 
 def test_the_whole_adds_a_host_agent_to_a_running_control_plane(data_dir, monkeypatch):
+    simulate_root(monkeypatch)
     run("up", "--port", 7443)
     with pytest.raises(ConfigError, match="a restart cannot add; run `windlass up`"):
         run_whole("restart")

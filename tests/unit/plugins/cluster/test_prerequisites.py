@@ -3,6 +3,7 @@
 import socket
 import sys
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -156,7 +157,6 @@ def test_a_simulating_cluster_reports_that_docker_has_become_usable(docker_socke
 @pytest.mark.parametrize(
     ("options", "runtime"),
     [
-        ((), "hollow"),
         (("--allow-unisolated",), "process"),
         (("--allow-unisolated", "--runtime", "hollow"), "hollow"),
         (("--network", "none"), "docker"),
@@ -173,9 +173,25 @@ def test_root_in_a_container_gets_a_runtime_that_works_and_keeps_it(
     assert f"runtime {runtime}, store" in windlass(data_dir, "up", "--no-restart", "--allow-unisolated")
 
 
-def test_root_in_a_container_does_not_join_as_a_simulated_node_unasked(docker_socket, data_dir, monkeypatch):
-    simulate_root(monkeypatch, without="CAP_SYS_ADMIN")
-    drivers = Drivers.recall(data_dir)
-    with pytest.raises(ConfigError, match="a node needs CAP_SYS_ADMIN"):
-        join._choose_runtime("auto", drivers)
-    assert join._choose_runtime("hollow", drivers) == "hollow"
+@pytest.mark.parametrize(
+    ("simulate", "advice"),
+    [(simulate_user, "with sudo"), (partial(simulate_root, without="CAP_SYS_ADMIN"), "need CAP_SYS_ADMIN")],
+)
+def test_pods_are_not_simulated_unasked(docker_socket, data_dir, monkeypatch, simulate, advice):
+    simulate(monkeypatch)
+    result = run_windlass(["up", "--data-dir", data_dir.root])
+    assert advice in str(result.error)
+    assert "`--runtime hollow`" in str(result.error)
+    assert not data_dir.cluster_file.exists()
+    with pytest.raises(ConfigError, match=advice):
+        join._plan({"config_path": None, "runtime": "auto"}, None, Drivers.recall(data_dir))
+
+
+@pytest.mark.parametrize("runtime", ["hollow", "process"])
+def test_a_cluster_that_fell_back_to_simulation_needs_a_choice(docker_socket, data_dir, monkeypatch, runtime):
+    simulate_user(monkeypatch)
+    windlass(data_dir, "up", "--no-restart", "--runtime", "hollow")
+    replace(Cluster.load(data_dir), auto_runtime=True).save(data_dir)
+    assert "To keep simulating, run `windlass up --runtime hollow`" in windlass(data_dir, "up", "--no-restart")
+    for options in (["--runtime", runtime], []):
+        assert f"runtime {runtime}, store" in windlass(data_dir, "up", "--no-restart", *options)

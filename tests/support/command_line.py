@@ -47,7 +47,8 @@ def run_windlass(arguments=(), *, stdin=None, env=None, raises=False):
     """Run a command line. A crash is always raised; with `raises`, so is an error that `main` has printed."""
     # A command sets this variable for its children. The runner restores the variables that it is given.
     variables = {FILE_VARIABLE: os.environ.get(FILE_VARIABLE), **(env or {})}
-    done = CliRunner().invoke(_Program(), words_of(arguments), input=stdin, env=variables, catch_exceptions=False)
+    with patch("windlass.cli.questions.CONTROLLING_TERMINAL", os.devnull):  # it would be that of pytest's user
+        done = CliRunner().invoke(_Program(), words_of(arguments), input=stdin, env=variables, catch_exceptions=False)
     cause = done.exception and done.exception.__context__
     error = cause if isinstance(cause, WindlassError) else None
     if raises and error is not None:

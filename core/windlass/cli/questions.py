@@ -1,4 +1,4 @@
-"""Questions to the user. Standard input decides whether there is a user: redirecting the output is not consent."""
+"""Questions to the user. Redirecting a stream is not consent, and neither is the lack of a terminal."""
 
 import errno
 import os
@@ -7,12 +7,15 @@ import sys
 import termios
 import threading
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stderr, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, redirect_stderr, suppress
 from typing import TextIO
 
 import click
 
 from windlass.cli.terminal import escaped, is_terminal
+from windlass.errors import ConfigError
+
+CONTROLLING_TERMINAL = "/dev/tty"
 
 
 def is_interactive() -> bool:
@@ -33,6 +36,36 @@ def confirm(question: str, *, details: str = "", err: bool = True) -> None:
         if details and has_missed_details:
             click.echo(escaped(details), err=True)
         click.confirm(escaped(question), abort=True, err=True)
+
+
+def require_consent(question: str, *, details: str = "", err: bool = True) -> None:
+    """Ask as `confirm` does, on the user's terminal even if standard input is redirected. Blocks.
+
+    Raises ConfigError if there is no terminal. The command must have the option --yes.
+    """
+    if is_interactive():
+        confirm(question, details=details, err=err)
+        return
+    keyboard = _open_keyboard()
+    if keyboard is None:
+        raise ConfigError("there is no terminal to ask on; check the output above, and pass --yes to confirm it")
+    redirected = sys.stdin
+    with keyboard:
+        sys.stdin = keyboard
+        try:
+            confirm(question, details=details, err=err)
+        finally:
+            sys.stdin = redirected
+
+
+def _open_keyboard() -> TextIO | None:
+    """Open the controlling terminal, unless this is a background job, which a read would suspend."""
+    with suppress(OSError), ExitStack() as opened:
+        keyboard = opened.enter_context(os.fdopen(os.open(CONTROLLING_TERMINAL, os.O_RDONLY)))
+        if os.tcgetpgrp(keyboard.fileno()) == os.getpgrp():
+            opened.pop_all()
+            return keyboard
+    return None
 
 
 def prompt_secret(label: str, *, twice: bool = False) -> str:
@@ -61,7 +94,7 @@ def _screen() -> AbstractContextManager[TextIO]:
         with suppress(OSError):  # after `su`, the device belongs to another user
             return _open_terminal(os.ttyname(sys.stdin.fileno()))
         with suppress(OSError):
-            return _open_terminal("/dev/tty")
+            return _open_terminal(CONTROLLING_TERMINAL)
     return nullcontext(sys.stderr)
 
 

@@ -12,7 +12,7 @@ from windlass.auth.pki import CertificateAuthority, certificate_key_hash
 from windlass.cli.connection import kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
-from windlass.cli.questions import confirm, is_interactive
+from windlass.cli.questions import require_consent
 from windlass.cli.sudo import home_directory
 from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass_cluster.commands.ensemble import load_control_plane
@@ -189,10 +189,8 @@ def _confirm_machines(states: States, *, yes: bool) -> None:
 
 
 def _confirm(question: str, details: str, *, yes: bool) -> None:
-    if not yes and not is_interactive():
-        raise RotationError("check the output above, and pass --yes to confirm it")
     if not yes:
-        confirm(question, details=details, err=False)
+        require_consent(question, details=details, err=False)
 
 
 def _require_started(problem: str, machines: Iterable[Machine]) -> None:

@@ -51,7 +51,9 @@ def cluster(store: str, *more_options: str):
         yield data_dir, time.monotonic() - started
     finally:
         subprocess.run(
-            [*windlass, "down", "--purge", "--yes", "--data-dir", data_dir], check=True, stdout=subprocess.DEVNULL
+            [*windlass, "down", "--purge", "--yes", "--grace=0", "--data-dir", data_dir],
+            check=True,
+            stdout=subprocess.DEVNULL,
         )
         shutil.rmtree(data_dir.parent, ignore_errors=True)
 

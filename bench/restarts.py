@@ -141,7 +141,7 @@ def main() -> None:
             measure(dockerd, environment)
         finally:
             subprocess.run(
-                [*windlass, "down", "--purge", "--yes", "--data-dir", str(data_dir)],
+                [*windlass, "down", "--purge", "--yes", "--grace=0", "--data-dir", str(data_dir)],
                 env=environment,
                 check=True,
                 stdout=subprocess.DEVNULL,

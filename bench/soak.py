@@ -65,7 +65,7 @@ def cluster():
             ensure_busybox(f"https://{HOST}:{PORT}", admin_context(data_dir), [NODE])
             yield data_dir
         finally:
-            subprocess.run([*WINDLASS, "down", "--purge", "--yes", *where], check=True, stdout=sys.stderr)
+            subprocess.run([*WINDLASS, "down", "--purge", "--yes", "--grace=0", *where], check=True, stdout=sys.stderr)
             shutil.rmtree(data_dir.root.parent, ignore_errors=True)
 
 

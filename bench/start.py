@@ -144,7 +144,7 @@ def windlass(daemon: PrivateDockerd):
         yield Windlass(root, port, daemon)
     finally:
         subprocess.run(
-            [*command, "down", "--purge", "--yes", "--data-dir", root],
+            [*command, "down", "--purge", "--yes", "--grace=0", "--data-dir", root],
             check=True,
             env=environment,
             stdout=subprocess.DEVNULL,

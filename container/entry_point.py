@@ -42,7 +42,7 @@ def up_command(data_dir: Path, address: str, options: Sequence[str]) -> list[str
 
 
 def run_cluster(command: Sequence[str]) -> int:
-    """Run `windlass up --foreground` until it exits or a signal stops it. Return its exit code, or 0 after a signal."""
+    """Run `windlass up --foreground` until it exits or a signal arrives, then stop the pods. Return an exit code."""
     signals, wakeup = socket.socketpair()
     with signals, wakeup, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notifications:
         wakeup.setblocking(False)
@@ -59,12 +59,24 @@ def run_cluster(command: Sequence[str]) -> int:
                 break
             if notifications.recv(4096) == b"READY=1":
                 READY.touch()
+        is_serving = is_stopped and READY.exists()
         READY.unlink(missing_ok=True)
         signal.set_wakeup_fd(-1)
         os.close(exited)
+    if is_serving:  # the pods stop while the API server and the agent still serve them
+        down_code = run_down()
         up.terminate()
-        code = up.wait()
-        return 0 if is_stopped else code
+        up.wait()
+        return down_code
+    up.terminate()
+    up_code = up.wait()
+    down_code = run_down()
+    return down_code if is_stopped else up_code or down_code
+
+
+def run_down() -> int:
+    """Run `windlass down`, and return its exit code."""
+    return subprocess.run(["windlass", "down"], stdin=subprocess.DEVNULL, check=False).returncode  # noqa: S607
 
 
 def main(options: Sequence[str]) -> int:
@@ -77,9 +89,7 @@ def main(options: Sequence[str]) -> int:
     except StartError as error:
         sys.stderr.write(f"error: {error}\n")
         return 1
-    code = run_cluster(up_command(DATA_DIR, str(uplink.address.ip), options))
-    down = subprocess.run(["windlass", "down"], stdin=subprocess.DEVNULL, check=False)  # noqa: S607 - the image's PATH
-    return code or down.returncode
+    return run_cluster(up_command(DATA_DIR, str(uplink.address.ip), options))
 
 
 if __name__ == "__main__":

@@ -84,6 +84,7 @@ from windlass_hostagent.server.rotation import Rotation
 from windlass_hostagent.services.balancing import start_balancing
 from windlass_hostagent.services.protected_addresses import ProtectedAddresses
 from windlass_hostagent.services.proxier import ServiceProxier
+from windlass_hostagent.shutdown.triggers import halt_when_needed
 from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics, VolumeCounts
@@ -292,10 +293,11 @@ class HostAgent:
 
         `on_runtime` is called in a thread once the runtime responds, before anything is created on the host.
         """
-        if self._router is None:
-            await self._run(on_runtime)
-        else:
-            await first(self._router.run(), self._run(on_runtime))
+        parts = [] if self._router is None else [self._router.run()]
+        if self.settings.tls is not None and self.context.runtime_name != SIMULATED:
+            at_shutdown = not self.settings.maintenance.shutdown.grace_seconds
+            parts.append(halt_when_needed(self.context, self.pods, self.settings.volumes, at_shutdown=at_shutdown))
+        await (first(*parts, self._run(on_runtime)) if parts else self._run(on_runtime))
 
     async def _run(self, on_runtime: Callable[[], None] | None) -> None:
         resume_from_journal(self.settings.data_dir)

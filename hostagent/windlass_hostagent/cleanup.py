@@ -6,7 +6,7 @@ Each finished step calls `beat`, and `windlass down` waits for as long as that g
 import asyncio
 import math
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Container, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from itertools import starmap
@@ -29,13 +29,13 @@ from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.history import PodHistory, history_path
 from windlass_hostagent.pods.log_files import PodLogFiles
-from windlass_hostagent.pods.observation import KILLED, LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
+from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.steps.own_runtime import as_router
-from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
 from windlass_hostagent.pods.volumes import kubelet_paths
 from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers, RuntimeNode
+from windlass_hostagent.shutdown.unattended import MAY_RUN, UnattendedNode
 from windlass_hostlib.leftovers import UNREMOVED
 from windlass_kinds.rules.claimed_volumes import source_of
 
@@ -46,7 +46,6 @@ ATTEMPTS = 3
 SHOWN_ERRORS = 5
 UNMOUNT_SECONDS = 60.0
 """Without any progress."""
-MAY_RUN = (ContainerState.RUNNING, ContainerState.UNKNOWN)
 EXTRA_RUNTIME_SECONDS = 30.0
 log = get_logger(__name__)
 
@@ -77,45 +76,6 @@ async def record_exits(runtime: RuntimeDriver, data_dir: Path) -> None:
         log.warning("exits_not_recorded", error=describe_error(error))
 
 
-async def stop_containers(
-    runtime: RuntimeDriver, longest_seconds: float, uids: Container[str | None] | None = None
-) -> Sequence[str]:
-    """Stop the containers of some or all pods gracefully and concurrently, so that databases can close their files.
-
-    Each gets its pod's grace period, but at most `longest_seconds`. Return a message for each pod that was killed
-    early. `clean_up` reports a runtime that fails.
-    """
-    killed_early: set[str] = set()
-
-    async def stop(container: ContainerStatus) -> None:
-        labels = container.labels
-        granted = float(labels.get(LABEL_GRACE, DEFAULT_GRACE_SECONDS))
-        await runtime.stop_container(container.id, min(granted, longest_seconds))
-        beat()
-        stopped = await runtime.container_status(container.id) if granted > longest_seconds > 0 else None
-        if stopped is not None and stopped.exit_code == KILLED:
-            pod = f"{labels.get(LABEL_NAMESPACE)}/{labels.get(LABEL_NAME)}"
-            killed_early.add(
-                f"pod {pod} has a grace period of {granted:g} s, but was killed after {longest_seconds:g} s"
-            )
-
-    try:
-        await runtime.start()
-        running = [
-            container
-            for container in await runtime.list_containers()
-            if container.state in MAY_RUN and (uids is None or container.labels.get(LABEL_UID) in uids)
-        ]
-    except Exception as error:  # noqa: BLE001 - isolation: see above
-        log.warning("containers_not_asked_to_end", error=str(error))
-        return []
-    results = await asyncio.gather(*map(stop, running), return_exceptions=True)  # one failure does not stop the others
-    errors = [describe_error(result) for result in results if isinstance(result, Exception)]
-    if errors:
-        killed_early.add(f"{len(errors)} of {len(running)} containers did not stop gracefully: {errors[0]}")
-    return sorted(killed_early)
-
-
 async def call_watchers(runtime: RuntimeDriver, workers: Sequence[Extension[Any]]) -> None:
     """Let the workers read the containers, whose pods start again with the node."""
     watchers = ContainerWatchers()
@@ -144,7 +104,7 @@ async def interrupt_hung_volumes(data_dir: Path, drivers: Mapping[str, NodeVolum
 
 
 async def unpublish_brokered(
-    runtime: RuntimeDriver, data_dir: Path, drivers: Mapping[str, NodeVolumeDriver], grace_seconds: float
+    node: UnattendedNode, drivers: Mapping[str, NodeVolumeDriver], grace_seconds: float
 ) -> Sequence[str]:
     """Stop the pods that have volumes of a broker, and unpublish those while its drivers' pods still run.
 
@@ -152,10 +112,11 @@ async def unpublish_brokered(
 
     A failure is only a warning. The driver may be down for good, and the broker's `teardown` removes the mounts.
     """
-    targets = await asyncio.to_thread(_brokered_targets, data_dir, drivers)
+    targets = await asyncio.to_thread(_brokered_targets, node.data_dir, drivers)
     if not targets:
         return []
-    warnings = list(await stop_containers(runtime, grace_seconds, {target.parents[2].name for target in targets}))
+    await node.stop_pods(grace_seconds, await asyncio.to_thread(brokered_pods, node.data_dir, drivers))
+    warnings: list[str] = []
 
     async def unpublish(target: Path, driver: NodeVolumeDriver) -> None:
         pod = target.parents[2]
@@ -197,6 +158,11 @@ async def _release_kubelet_directory(pod_dir: Path) -> None:
             f"unmounting the volumes of pod {pod_dir.name} took over {UNMOUNT_SECONDS:g} s; check their file servers"
         )
         raise WindlassError(message) from None
+
+
+def brokered_pods(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> set[str]:
+    """Return the uids of the pods that have volumes of a broker. Blocks."""
+    return {target.parents[2].name for target in _brokered_targets(data_dir, drivers)}
 
 
 def _brokered_targets(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> dict[Path, NodeVolumeDriver]:

@@ -158,7 +158,8 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     "--shutdown-grace-period",
     default=0.0,
     show_default=True,
-    help="Seconds to delay a host shutdown so that pods can terminate.",
+    help="At a host shutdown, end the pods within this many seconds, so that their controllers replace them. "
+    "With 0, each pod gets its own grace period, and starts again after the boot.",
 )
 @click.option(
     "--shutdown-grace-period-critical-pods",
@@ -251,7 +252,6 @@ def hostagent(**options: Any) -> None:
         raise click.UsageError("--kubeconfig is required to connect to the API server")
     config = AgentConfig(**options, labels={key: value for key, _, value in pairs})
     if cleanup:
-        for cut_short in run_cleanup(config, grace_seconds=grace_seconds):
-            click.echo(cut_short)
+        run_cleanup(config, grace_seconds=grace_seconds, report=click.echo)
     else:
         run_agent(config)

@@ -7,16 +7,18 @@ nothing.
 
 import asyncio
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
 from windlass import ConfigError
+from windlass.clock import SystemClock
 from windlass.config import PluginsConfig, load_config
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.network import NodeNetworkConfig
+from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.loading.in_use import forget_in_use, read_in_use, read_settings
 from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent import main
@@ -29,13 +31,14 @@ from windlass_hostagent.cleanup import (
     record_exits,
     release_volumes,
     starts,
-    stop_containers,
     unpublish_brokered,
 )
 from windlass_hostagent.dns_server.driver import STATE_DIR, stop_standby
 from windlass_hostagent.extensions import build_extensions
 from windlass_hostagent.node.peers import remembered_pod_cidrs
 from windlass_hostagent.pausing.pauses import resume_from_journal
+from windlass_hostagent.shutdown.order import Report
+from windlass_hostagent.shutdown.unattended import UnattendedNode
 from windlass_hostlib.leftovers import describe_leftovers
 
 T = TypeVar("T")
@@ -88,11 +91,11 @@ class LastStart:
             return None
 
 
-def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequence[str]:
+def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0, report: Report = log.info) -> None:
     """Remove everything that this node's pods left on the machine. Raises ConfigError that lists what remains.
 
     Plugins that were installed since the node started, and would prevent another start, are skipped.
-    Running containers get at most `grace_seconds` to exit. Return warnings, as for a pod that was killed early.
+    Running pods get at most `grace_seconds` to exit. `report` receives warnings, and the pods that are waited for.
     """
     resume_from_journal(config.data_dir)
     last = LastStart(config)
@@ -119,17 +122,14 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         state_dir=str(config.data_dir / "network"),
     )
 
-    async def run() -> tuple[Sequence[str], list[str]]:
+    async def run() -> list[str]:
         failing = await drop_failing_extras(runtime) if runtime is not None else []
         if not last.in_use:
             failing = []  # nothing has run
         used = runtime if runtime is not None and (last.in_use or await starts(runtime)) else None
-        warnings: list[str] = []
         if used is not None:
             await record_exits(used, config.data_dir)
-            warnings += await interrupt_hung_volumes(config.data_dir, volumes)
-            warnings += await unpublish_brokered(used, config.data_dir, volumes, grace_seconds)
-            warnings += await stop_containers(used, grace_seconds) if grace_seconds else ()
+            await _stop_pods(UnattendedNode(used, config.data_dir, SystemClock(), report), volumes, grace_seconds)
             await call_watchers(used, workers)
         await asyncio.to_thread(stop_standby, config.data_dir / STATE_DIR)
         left = await clean_up(
@@ -139,10 +139,18 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         may_still_write = has_containers or failing or (used is None and last.in_use)
         if not may_still_write:
             left = [*left, *await release_volumes(config.data_dir, volumes)]
-        return warnings, [*last.problems, *failing, *left]
+        return [*last.problems, *failing, *left]
 
-    warnings, problems = asyncio.run(run())
+    problems = asyncio.run(run())
     if problems:
         raise ConfigError(f"cleanup of node {node_name} is incomplete: {'; '.join(problems)}")
     forget_in_use(config.data_dir)
-    return warnings
+
+
+async def _stop_pods(node: UnattendedNode, volumes: Mapping[str, NodeVolumeDriver], grace_seconds: float) -> None:
+    for warning in await interrupt_hung_volumes(node.data_dir, volumes):
+        node.report(warning)
+    for warning in await unpublish_brokered(node, volumes, grace_seconds):
+        node.report(warning)
+    if grace_seconds:
+        await node.stop_pods(grace_seconds)

@@ -49,7 +49,7 @@ def shell(request, tmp_path_factory, dockerd):
             )
         yield shell
     finally:
-        cluster.windlass("down", "--purge", "--force", check=False)
+        cluster.windlass("down", "--purge", "--force", "--grace=0", check=False)
         shell.run("docker compose down --volumes")
 
 
@@ -133,7 +133,7 @@ def test_windlass_deletes_none_of_the_data(shell, orders):
     assert "docker volume rm shop_pgdata" in output
     shell.run("windlass compose up -d")
     order_and_check(shell, orders, "after-down")
-    print(output := shell.run("windlass down; windlass down --purge"))
+    print(output := shell.run("windlass down; windlass down --purge --yes"))
     assert "docker volume rm shop_pgdata" in output
     shell.run("docker compose up -d")
     order_and_check(shell, orders, "after-purge")

@@ -50,7 +50,7 @@ def machine(tmp_path):
         return run(["-m", "windlass.cli"], line, code, variables)
 
     yield windlass
-    windlass("down --purge --force")
+    windlass("down --purge --force --grace=0")
 
 
 @pytest.fixture
@@ -85,7 +85,7 @@ def test_plugin_is_installed_shown_restored_and_uninstalled(machine, laptop, tmp
     assert "hunter2" not in audit_log.read_text() + listed
 
     machine(f"backup {tmp_path}/backup --include-keys")
-    machine("down --purge --force")
+    machine("down --purge --force --grace=0")
     assert "has the cluster's plugins: pools 1" in machine(f"restore {tmp_path}/backup")
     machine("up")
     assert json.loads(machine("status -o json"))["clusterPlugins"]["plugins"][0]["machines"] == ["one"]

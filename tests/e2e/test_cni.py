@@ -76,7 +76,7 @@ def test_services_and_dns_work_across_a_joined_node(machines, tmp_path):
         reader.follow_example("operate/multi_node.md#cni-plugins")
         join = cluster.windlass("token", "create", "--data-dir", str(cluster.data_dir)).stdout.split()[1:]
         assert "pods0" not in json.dumps(cluster.get("configmap", "cluster-info", "-n", "kube-public"))
-        stack.callback(there, "down", "--purge", "--grace", "0")
+        stack.callback(there, "down", "--purge", "--yes", "--grace", "0")
         assert "has joined" in there(*join, "--runtime", "process", "--node-name", "node2").stdout
         assert str(conflist) not in (tmp_path / "second/inherited.json").read_text()
         import_busybox(cluster)

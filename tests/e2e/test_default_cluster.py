@@ -88,7 +88,7 @@ def machine(tmp_path_factory):
         for policy in ("DROP", "ACCEPT"):  # creates the chain, which a test uses
             run("iptables", "-P", "INPUT", policy)
         machine.before = machine.state()
-        stack.callback(machine.windlass, "down", "--purge")
+        stack.callback(machine.windlass, "down", "--purge", "--yes", "--grace=0")
         machine.started = machine.windlass("up")
         yield machine
 

@@ -223,4 +223,7 @@ def test_the_apis_address_is_changed_and_removed_on_all_control_planes(machines)
 def test_a_volume_that_is_newer_than_the_backup_stays_until_a_purge_names_it(machines):
     assert len(list(machines.root.glob("2/windlass/agent/machine2/volumes/local/*/pods"))) == 2
     machines("run", 1, "down", "--keep-pods")
-    assert f"claim {CLAIM}\n  claim default/data-db-1\n" in machines("run", 2, "down", "--purge").stderr
+    assert (
+        f"claim {CLAIM}\n  claim default/data-db-1\n"
+        in machines("run", 2, "down", "--purge", "--yes", "--grace=0").stderr
+    )

@@ -390,7 +390,7 @@ def test_another_machine_joins_with_a_token(hosts, machine, tmp_path):
         hosts.wait_reaches("node1", hosts.pod("laptop")["status"]["podIP"], "laptop")
         cluster.kubectl("delete", "pod", "web-laptop")
     finally:
-        there("down", "--purge")
+        there("down", "--purge", "--yes", "--grace=0")
         cluster.kubectl("delete", "node", "laptop", "--ignore-not-found")
     assert hosts.windlass("token", "list").startswith(command[command.index("--token") + 1][:6])
 

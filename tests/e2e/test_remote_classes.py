@@ -49,7 +49,7 @@ def original(root):
         in_service(cluster, "web", "echo first >/data/rows")
         yield cluster
     finally:
-        cluster.windlass("down", "--purge", "--grace=0", check=False)
+        cluster.windlass("down", "--purge", "--yes", "--grace=0", check=False)
 
 
 def in_service(cluster, name, script):
@@ -123,7 +123,7 @@ def test_a_drill_leaves_the_share_alone_and_a_restore_uses_its_newer_data(origin
         drill.windlass("compose", "-f", f"{root}/compose.yaml", "down", "-v")
         drill.wait(lambda: name not in [volume["metadata"]["name"] for volume in drill.get("pv")["items"]])
     finally:
-        drill.windlass("down", "--purge", "--grace=0", check=False)
+        drill.windlass("down", "--purge", "--yes", "--grace=0", check=False)
     assert files_of(root / "share") == before
 
     restored = cluster_in(root / "restored")
@@ -133,4 +133,4 @@ def test_a_drill_leaves_the_share_alone_and_a_restore_uses_its_newer_data(origin
         restored.windlass("volumes", "restore", "data", "--to", "data", "--overwrite", "-n", "shop")
         assert in_service(restored, "web", "cat /data/rows") == backed_up
     finally:
-        restored.windlass("down", "--purge", "--grace=0", check=False)
+        restored.windlass("down", "--purge", "--yes", "--grace=0", check=False)

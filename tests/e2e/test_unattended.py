@@ -132,7 +132,7 @@ def test_a_clone_gets_the_node_only_when_told_to(tmp_path):
         assert (status, "another machine runs that node" in printed) == (1, True), printed
         wait_ready_at_own_addresses(cluster, [cp, clone])
 
-        assert original.run("down", "--purge", "--force")[0] == 0
+        assert original.run("down", "--purge", "--force", "--grace=0")[0] == 0
         original.name = "second"
         assert original.run(*join)[0] == 0
         wait_ready_at_own_addresses(cluster, [cp, original, clone])

@@ -53,7 +53,7 @@ def node(root):
     finally:
         for path in cluster.data_dir.glob("logs/*.log"):
             print(f"--- {path.name}\n{path.read_text(errors='replace')[-3000:]}")
-        cluster.windlass("down", "--purge", f"--data-dir={cluster.data_dir}", check=False)
+        cluster.windlass("down", "--purge", "--yes", "--grace=0", f"--data-dir={cluster.data_dir}", check=False)
 
 
 def create(cluster, kind, name, api_version="v1", **fields):
@@ -173,4 +173,4 @@ def test_everything_is_restored_on_a_machine_with_the_same_name(node, root):
         for pod, uid in uids.items():
             assert first_line_of(new, pod) == ["found", uid]
     finally:
-        new.windlass("down", "--purge", f"--data-dir={new.data_dir}", check=False)
+        new.windlass("down", "--purge", "--yes", "--grace=0", f"--data-dir={new.data_dir}", check=False)

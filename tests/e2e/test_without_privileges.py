@@ -25,7 +25,7 @@ def windlass(tmp_path):
         return done.stdout + done.stderr
 
     yield run
-    run("down", "--purge")
+    run("down", "--purge", "--yes", "--grace=0")
     assert not (tmp_path / "data").exists()
 
 

@@ -77,8 +77,10 @@ class Cluster:
         ).stdout
 
     def down(self, *arguments: str) -> None:
+        """Stop the cluster. A purge needs no consent, and does not wait for the pods unless it has --grace."""
         vars(self).pop("api", None)  # the next `up` may have another address
-        self.windlass("down", "--data-dir", str(self.data_dir), *arguments)
+        defaults = ["--yes", "--grace=0"] if "--purge" in arguments else []
+        self.windlass("down", "--data-dir", str(self.data_dir), *defaults, *arguments)
 
     def run(
         self, *command: str, check: bool = True, text: str | None = None, timeout: float = COMMAND_TIMEOUT

@@ -6,7 +6,8 @@ exit code 137 and the reason ContainerStatusUnknown, as in the kubelet.
 
 A new agent reads them from the pod's status and from `pods/UID/history.jsonl`. The status alone is not enough, because
 the API server may never have received it. The file has only what forbids a start: under the restart policy Never every
-start, recorded before it happens, and under OnFailure every success. Pods that always restart cost no write.
+start, recorded before it happens, and under OnFailure every success. Pods that always restart cost no write
+unless they are halted.
 
 Each line is a whole history, and the last intact one counts. Only a start waits for the disk. A power failure may undo
 a later line, which turns a known exit into an unknown one, but an append cannot damage the record of the start.
@@ -55,6 +56,8 @@ class PodHistory:
 
         Exit code 0 is no success then.
         """
+        self.halted: set[str] = set()
+        """Those of `interrupted` that were stopped with their node. They count as lost, whatever their exit code."""
         self.own_exits: set[str] = set()
         """The ids of containers that are known to have exited by themselves. Only restart limits depend on that."""
         self.cause: TerminationReason | None = None
@@ -80,7 +83,9 @@ class PodHistory:
 
     def add(self, containers: Iterable[ContainerStatus]) -> None:
         """Add what was observed, and forget older attempts."""
-        self._attempts.update((c.id, c) for c in containers if c.state is not ContainerState.CREATED)
+        self._attempts.update(
+            (c.id, self._unless_halted(c)) for c in containers if c.state is not ContainerState.CREATED
+        )
         by_name: dict[str, list[ContainerStatus]] = {}
         for container in sorted(self._attempts.values(), key=lambda c: (c.attempt, c.created_at)):
             by_name.setdefault(container.name, []).append(container)
@@ -88,7 +93,17 @@ class PodHistory:
         self.forced.intersection_update(self._attempts)
         self.reset.intersection_update(self._attempts)
         self.interrupted.intersection_update(self._attempts)
+        self.halted.intersection_update(self._attempts)
         self.own_exits.intersection_update(self._attempts)
+
+    def add_halt(self, container_ids: Sequence[str]) -> None:
+        """Note that containers are about to stop with their node. Call `save` before they do."""
+        self.interrupted.update(container_ids)
+        self.halted.update(container_ids)
+
+    def _unless_halted(self, container: ContainerStatus) -> ContainerStatus:
+        is_halted = container.id in self.halted and container.state is ContainerState.EXITED
+        return _as_lost(container) if is_halted else container
 
     def add_own_exit(self, container: ContainerStatus) -> None:
         """Record a container whose sandbox has outlived it, unless the node stopped it or the runtime lost it."""
@@ -108,15 +123,17 @@ class PodHistory:
         lost = [known for known in self._attempts.values() if not any(_replaces(c, known) for c in usable)]
         # A runtime may give the id of a removed sandbox to its successor.
         existing = {s.id for s in sandboxes}
+        usable = [self._unless_halted(c) for c in usable]
         return [*usable, *(_as_exited(c if c.sandbox_id in existing else replace(c, sandbox_id="")) for c in lost)]
 
     def save(self, restart_policy: str) -> None:
         """Store what forbids a start under this policy, if that has changed. Raises OSError."""
-        if self._path is None or restart_policy == "Always":
+        is_always = restart_policy == "Always"
+        if self._path is None or (is_always and not self.halted):  # a halted init container has not succeeded
             return
         attempts = [
             c
-            for c in self._attempts.values()
+            for c in (() if is_always else self._attempts.values())
             if restart_policy == "Never" or _has_succeeded(c) or c.id in self.own_exits
         ]
         fingerprint = self._fingerprint(attempts)
@@ -136,7 +153,7 @@ class PodHistory:
             self._path.unlink(missing_ok=True)
 
     def _fingerprint(self, attempts: Iterable[ContainerStatus]) -> tuple[Any, ...]:
-        ids = set(self.forced), set(self.reset), set(self.interrupted), set(self.own_exits)
+        ids = set(self.forced), set(self.reset), set(self.interrupted), set(self.halted), set(self.own_exits)
         return {(c.id, c.sandbox_id, c.state) for c in attempts}, ids, self.cause
 
     def _encode(self, attempts: Iterable[ContainerStatus]) -> str:
@@ -145,6 +162,7 @@ class PodHistory:
             "forced": sorted(self.forced),
             "reset": sorted(self.reset),
             "interrupted": sorted(self.interrupted),
+            "halted": sorted(self.halted),
             "own_exits": sorted(self.own_exits),
             "cause": self.cause and asdict(self.cause),
         }
@@ -159,6 +177,7 @@ class PodHistory:
                 self.interrupted = set(stored["interrupted"])
                 self.forced = forced
                 self.reset = set(stored.get("reset", ()))
+                self.halted = set(stored.get("halted", ()))
                 self.own_exits = set(stored.get("own_exits", ()))
                 self.cause = stored["cause"] and TerminationReason(**stored["cause"])
         except FileNotFoundError:
@@ -198,8 +217,10 @@ def _replaces(found: ContainerStatus, known: ContainerStatus) -> bool:
 
 
 def _as_exited(lost: ContainerStatus) -> ContainerStatus:
-    if lost.state is ContainerState.EXITED:
-        return lost
+    return lost if lost.state is ContainerState.EXITED else _as_lost(lost)
+
+
+def _as_lost(lost: ContainerStatus) -> ContainerStatus:
     return replace(lost, state=ContainerState.EXITED, exit_code=KILLED, reason=LOST, message=LOST_MESSAGE, pid=0)
 
 

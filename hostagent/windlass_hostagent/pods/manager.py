@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -35,6 +36,7 @@ from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.own_runtime import as_monitored, default_runtime
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
+from windlass_hostagent.pods.steps.termination import deletion_grace
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.pods.trial import TrialWorker
 from windlass_hostagent.pods.worker import PodWorker
@@ -80,6 +82,7 @@ class PodManager:
         self.mirrors: MirrorKeeper | None = None
         self.closed: Callable[[], bool] = lambda: False
         """Whether the node rejects new pods because it is shutting down."""
+        self._halts_new_pods = False
         context.on_sandbox = self._note_sandbox
         context.on_static_status = self._show_static
         context.resizes.in_use = lambda: (worker.requests for worker in self._workers.values() if worker.is_active)
@@ -131,10 +134,10 @@ class PodManager:
             self._adopt(new)
 
     def remove_all(self) -> None:
-        """Terminate the API's pods as if they were deleted. Static pods keep running."""
+        """Terminate the API's pods as if they were deleted, each within its grace period. Static pods keep running."""
         for pod in self.pods():
             if not is_static(pod):
-                self._forget(pod["metadata"]["uid"])
+                self._workers[pod["metadata"]["uid"]].gone(deletion_grace(pod))
 
     def _is_mirror(self, pod: Obj) -> bool:
         """Return whether a pod is a mirror pod, and if so pass it to the mirror keeper."""
@@ -192,6 +195,8 @@ class PodManager:
             worker.fail(replace(rejection, is_rejection=True))
         elif warning := missing_resource_warning(pod, self._context.allocatable, self._context.node):
             self._context.event(pod, "Warning", "ResourceNotAllocated", warning)
+        if self._halts_new_pods and worker.has_containers and not sandboxes:
+            worker.halt(math.inf)
         self._workers[uid] = worker
         name = key_of(pod)
         earlier = self._static.get(name)
@@ -481,6 +486,25 @@ class PodManager:
         if worker is not None:
             worker.fail(cause)
             await worker.ended.wait()
+
+    def halt_new_pods(self) -> None:
+        """Let the pods that arrive from now on wait for `resume`."""
+        self._halts_new_pods = True
+
+    async def halt(self, uid: str, longest_seconds: float) -> list[str]:
+        """Stop a pod's containers until `resume`, and wait for their exit. Return what they could not finish."""
+        worker = self._workers.get(uid)
+        if worker is None or not worker.has_containers:
+            return []
+        halt = worker.halt(longest_seconds)
+        await halt.is_done.wait()
+        return halt.warnings
+
+    def resume(self) -> None:
+        """Start the halted pods again."""
+        self._halts_new_pods = False
+        for worker in self._workers.values():
+            worker.resume()
 
     def _poke_all(self) -> None:
         for worker in self._workers.values():

@@ -21,9 +21,10 @@ from windlass_hostagent.devices.health import with_device_health
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.fetch import next_moment, reads_since
 from windlass_hostagent.metrics import POD_STARTS, POD_SYNCS, runtime_call
-from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
+from windlass_hostagent.pod_fields import declared_containers, is_terminal, pod_ips, restart_policy
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.extra_runtimes.errors import RuntimeUnavailableError
+from windlass_hostagent.pods.halt import PodHalt
 from windlass_hostagent.pods.history import PodHistory, history_path
 from windlass_hostagent.pods.observation import PodObservation, Waiting
 from windlass_hostagent.pods.observer import Observer
@@ -37,9 +38,16 @@ from windlass_hostagent.pods.status.reporter import StatusReporter
 from windlass_hostagent.pods.steps import claims, network, sandbox, teardown, volumes
 from windlass_hostagent.pods.steps.containers import CONFIG_ERROR
 from windlass_hostagent.pods.steps.node_files import SIMULATED
-from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
+from windlass_hostagent.pods.steps.termination import (
+    MIN_GRACE_SECONDS,
+    Terminator,
+    deletion_grace,
+    halt_grace,
+    pod_grace,
+)
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
+from windlass_hostagent.pods.termination_record import write_record
 from windlass_hostagent.pods.volumes.unsent.pod_end import Uploads
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.core.v1.containers.restart_rules import has_own_policies
@@ -62,6 +70,8 @@ log = get_logger(__name__)
 
 class PodWorker:
     """Drives one pod. `sandboxes` is what an earlier agent left."""
+
+    has_containers = True
 
     def __init__(
         self,
@@ -93,6 +103,10 @@ class PodWorker:
         self._mounted = volumes.READY
         self._cause = self._history.cause
         self._stopping: Deadline | None = None
+        self._gone_grace = MIN_GRACE_SECONDS
+        self._halt: PodHalt | None = None
+        self._recorded_ip: str | None = None
+        """The address in the pod's termination record."""
         self._ending: PodTermination | None = None
         self._awaited_uploads = ""
         """Describes the files for which the pod's end waits."""
@@ -164,10 +178,31 @@ class PodWorker:
             self._terminate_within(deletion_grace(self.pod))
         self._request_sync()
 
-    def gone(self) -> None:
-        """Note that the pod was deleted from the API. The worker stops it quickly and reports no status."""
+    def gone(self, grace_seconds: float = MIN_GRACE_SECONDS) -> None:
+        """Note that the pod was deleted from the API. The worker stops it in this time, and reports no status."""
         self._reporter.is_gone = True
-        self._terminate_within(MIN_GRACE_SECONDS)
+        self._gone_grace = grace_seconds
+        self._terminate_within(grace_seconds)
+
+    def halt(self, longest_seconds: float) -> PodHalt:
+        """Stop the containers within the grace period and `longest_seconds`, and start none until `resume`."""
+        if self._halt is None:
+            self._halt = PodHalt(self._context.clock, self._terminator)
+        self._halt.request(halt_grace(self.pod, longest_seconds))
+        self._terminate_within(longest_seconds)
+        if self._stopping is not None and not self._observed.running():
+            self._halt.finish()
+        return self._halt
+
+    def resume(self) -> None:
+        """End a halt. Containers that are stopping finish that first."""
+        if self._halt is None or not self._halt.is_requested:
+            return
+        self._halt.is_requested = False
+        if self._cause is None and not self._deleted():
+            self._interrupt = Interrupt()
+            self._must_terminate.clear()
+        self._request_sync()
 
     def fail(self, cause: TerminationReason) -> None:
         """Terminate the pod because of a rejection, an eviction or a node shutdown."""
@@ -232,6 +267,8 @@ class PodWorker:
 
     def _back_off(self, error: Exception) -> float:
         meta = self.pod["metadata"]
+        if self._halt is not None:
+            self._halt.give_up(self.pod, error)
         expected = isinstance(error, RuntimeDriverError | NetworkDriverError | VolumeDriverError | ApiError | OSError)
         log.warning(
             "pod_sync_failed",
@@ -276,9 +313,12 @@ class PodWorker:
         """Sync the pod once. Return the seconds until the next sync, or None to wait for an event."""
         if self._deleted():
             return await self._delete()
+        if self._halt is not None and self._halt.is_requested and self._cause is None and not self._is_complete:
+            return await self._stay_halted(self._halt)
         if self._must_adopt() and not self._context.starts.request(self.pod):
             return await self._wait_for_start_slot()
         await self._observe()
+        self._forget_aborted_halt()
         await self._resize()
         plan = self._plan()
         if self._must_finish(plan):
@@ -295,6 +335,30 @@ class PodWorker:
             with self._reporter.queued():
                 return await self._wait_for_start_slot()
         return await self._follow(plan)
+
+    async def _stay_halted(self, halt: PodHalt) -> float | None:
+        """Stop what runs. The pod keeps its sandbox and its volumes, and is no longer ready."""
+        self._context.starts.leave(self.pod)
+        await self._observe()
+        if running := self._observed.running():
+            self._history.add_halt([container.id for container in running])
+            self._save_history()
+            self._probes.mark_terminating(self._uid)
+            await self._reporting_readiness(halt.stop(self.pod, running, self._ip))
+            await self._observe()
+            if self._observed.running():
+                raise RuntimeDriverError("containers are still running after the runtime reported them stopped")
+            self._probes.forget(self._uid)
+            self._reporter.announce()
+        halt.finish()
+        return None
+
+    def _forget_aborted_halt(self) -> None:
+        """Let the exits count of containers that have outlived a halt, because its agent was killed."""
+        if self._history.halted:
+            survivors = self._history.halted & {container.id for container in self._observed.running()}
+            self._history.halted -= survivors
+            self._history.interrupted -= survivors
 
     async def _begin_restart_of_all(self, container_ids: Sequence[str]) -> None:
         """Record that all containers restart before any is killed, so that a new agent completes it."""
@@ -413,6 +477,14 @@ class PodWorker:
             started_at = {c.id: self._observer.to_monotonic(c.started_at) for c in observed.containers}
             self._starter.recover(self.pod, observed, started_at)
         self._save_history()
+        self._record_termination()
+
+    def _record_termination(self) -> None:
+        """Let a cleanup stop the pod gracefully, should this agent be down by then."""
+        if self._context.runtime_name == SIMULATED or not self._observed.running():
+            return
+        if self._ip != self._recorded_ip and write_record(self._context.data_dir, self.pod, self._ip):
+            self._recorded_ip = self._ip
 
     def _save_history(self) -> None:
         """Store the history while the pod might still start a container. A full disk must not keep it from stopping."""
@@ -489,7 +561,8 @@ class PodWorker:
 
     @property
     def _ip(self) -> str:
-        return str(self._observed.ips[0]) if self._observed.ips else ""
+        ips = self._observed.ips or pod_ips(self.pod)  # a new agent has yet to attach the sandbox
+        return str(ips[0]) if ips else ""
 
     async def _kill(self, kills: Sequence[ContainerKill]) -> bool:
         """Stop the containers that the plan replaces. Return False if the pod must terminate instead."""
@@ -589,6 +662,8 @@ class PodWorker:
             await self._observe()
             if {c.id for c in running} & {c.id for c in self._observed.running()}:
                 raise RuntimeDriverError("containers are still running after the runtime reported them stopped")
+        if self._halt is not None:
+            self._halt.finish()
         self._probes.forget(self._uid)
         self._context.watchers.finish(self._uid)
         self._context.devices.release(self._uid)  # before the scheduler sees them as free
@@ -704,7 +779,7 @@ class PodWorker:
         await self._observe()
         if self._observed.running():
             self._reporter.announce()  # the deletion is a new generation, and the containers may be slow to stop
-        await self._stop_all(MIN_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
+        await self._stop_all(self._gone_grace if self.is_gone else deletion_grace(self.pod))
         if not await self._end_unless_uploading():
             return await self._wait_for_upload()
         await self._report_final_status()

@@ -12,6 +12,8 @@ from windlass import Clock
 from windlass.aio import within
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
+from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.shutdown.logind import Logind, LogindUnavailableError
 
 DROP_IN = Path("/run/systemd/logind.conf.d/zz-windlass.conf")
@@ -19,7 +21,21 @@ DROP_IN = Path("/run/systemd/logind.conf.d/zz-windlass.conf")
 RELOAD_CHECKS = 10
 RELOAD_SECONDS = 0.2
 RESTORE_SECONDS = 2.0
+DEGRADED = "GracefulShutdownLimited"
 log = get_logger(__name__)
+
+
+def report_limit(degraded: Degradations, allowed_seconds: float, wanted_seconds: float) -> None:
+    """Show on the Node whether logind's limit is too low."""
+    if allowed_seconds >= wanted_seconds:
+        degraded.clear(DEGRADED)
+        return
+    wanted = f"{wanted_seconds:g}"
+    message = (
+        f"Pods get {allowed_seconds:g} s instead of {wanted} s at a shutdown, because systemd-logind allows no more. "
+        f"Set InhibitDelayMaxSec={wanted} in logind.conf, and restart systemd-logind and Windlass."
+    )
+    degraded.report(Degradation(DegradedCondition.RUNTIME, DEGRADED, message))
 
 
 @asynccontextmanager

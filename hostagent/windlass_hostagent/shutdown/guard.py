@@ -10,13 +10,12 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
-from windlass_hostagent.shutdown.delay_limit import DROP_IN, raised_limit
+from windlass_hostagent.shutdown.delay_limit import DEGRADED, DROP_IN, raised_limit, report_limit
 from windlass_hostagent.shutdown.logind import Logind, LogindUnavailableError
 from windlass_hostagent.shutdown.plan import Phase, ShutdownPolicy, phases
 
 RETRY_SECONDS = 30.0
 REPORT_SECONDS = 5.0
-DEGRADED = "GracefulShutdownLimited"
 REASON = "Terminated"
 MESSAGE = "Pod was terminated in response to imminent node shutdown."
 DISRUPTED = disruption_target(MESSAGE)
@@ -69,14 +68,7 @@ class ShutdownGuard:
 
     def _accept_limit(self, allowed: float) -> None:
         self._policy = self._wanted.shortened_to(allowed)
-        if self._policy is self._wanted:
-            self._degraded.clear(DEGRADED)
-        else:
-            wanted = f"{self._wanted.grace_seconds:g}"
-            self._degrade(
-                f"Pods get {allowed:g} s instead of {wanted} s at a shutdown, because systemd-logind allows no more. "
-                f"Set InhibitDelayMaxSec={wanted} in logind.conf, and restart systemd-logind and Windlass."
-            )
+        report_limit(self._degraded, allowed, self._wanted.grace_seconds)
 
     def _degrade(self, message: str) -> None:
         log.warning("graceful_shutdown_limited", why=message)

@@ -14,7 +14,7 @@ from windlass_hostagent.pods.steps.termination import pod_grace
 
 @dataclass(frozen=True, slots=True)
 class ShutdownPolicy:
-    """How long a node shutdown may be delayed for its pods. 0 disables the delay."""
+    """How long a node shutdown may be delayed for its pods. With 0, they are halted instead."""
 
     grace_seconds: float = 0.0
     critical_seconds: float = 0.0

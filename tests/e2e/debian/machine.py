@@ -160,4 +160,4 @@ def booted(root):
         try:
             yield machine
         finally:
-            machine.attempt("windlass down --purge --force")  # the pods' cgroups would outlast the namespaces
+            machine.attempt("windlass down --purge --force --grace=0")  # the pods' cgroups would outlast the namespaces

@@ -14,10 +14,11 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass.plugin.loading.in_use import write_in_use
 from windlass.testing.clock import FakeClock
 from windlass_hostagent import last_start
-from windlass_hostagent.cleanup import REMOVALS, clean_up, release_volumes, stop_containers
+from windlass_hostagent.cleanup import REMOVALS, clean_up, release_volumes
 from windlass_hostagent.main import AgentConfig
 from windlass_hostagent.pods.observation import LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE
 from windlass_hostagent.pods.volumes.uses import Use, VolumeUses
+from windlass_hostagent.shutdown.unattended import UnattendedNode
 from windlass_runtime.hollow.driver import build
 
 pytestmark = pytest.mark.root
@@ -101,7 +102,7 @@ async def container(runtime, name, grace, **behaviour):
     return made
 
 
-async def test_containers_get_their_grace_period_up_to_a_limit(monkeypatch):
+async def test_containers_get_their_grace_period_up_to_a_limit(monkeypatch, tmp_path):
     """A database closes its files; what has ended is not asked again; whoever is cut short is named."""
     clock = FakeClock()
     runtime = build({"clock": clock, "node_name": "n"})
@@ -119,11 +120,13 @@ async def test_containers_get_their_grace_period_up_to_a_limit(monkeypatch):
         await stop(container_id, seconds)
 
     monkeypatch.setattr(runtime, "stop_container", stop_container)
-    ending = asyncio.create_task(stop_containers(runtime, 60.0))
+    messages = []
+    ending = asyncio.create_task(UnattendedNode(runtime, tmp_path, clock, messages.append).stop_pods(60.0))
     await clock.advance(60)
-    assert await ending == ["pod default/stubborn has a grace period of 600 s, but was killed after 60 s"]
+    await ending
+    assert messages[-1] == "pod default/stubborn has a grace period of 600 s, but was killed after 60 s"
     seconds = {name: asked.get(container_id) for name, container_id in made.items()}
-    assert seconds == {"at-once": 0, "short": 7, "old": 30, "patient": 60, "stubborn": 60}
+    assert seconds == {"at-once": 2, "short": 7, "old": 30, "patient": 60, "stubborn": 60}
     assert ended not in asked
 
 

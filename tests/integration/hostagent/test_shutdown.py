@@ -4,6 +4,7 @@ import asyncio
 import configparser
 import os
 import subprocess
+from contextlib import contextmanager
 
 import pytest
 from dbus_fast import PropertyAccess
@@ -11,9 +12,11 @@ from dbus_fast.aio import MessageBus
 from dbus_fast.service import ServiceInterface, dbus_property, method, signal
 
 from tests.support.pods import build_pod
+from tests.support.waiting import eventually
 from windlass.clock import SystemClock
 from windlass.errors import UnavailableError
 from windlass_hostagent.degraded import Degradations
+from windlass_hostagent.shutdown import halt_guard
 from windlass_hostagent.shutdown.guard import ShutdownGuard
 from windlass_hostagent.shutdown.logind import Logind, LogindUnavailableError
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
@@ -209,6 +212,56 @@ async def test_a_delay_limit_that_cannot_be_raised_is_reported(address, drop_in,
     await locked(manager)
     (degradation,) = await node.degraded.collect(())
     assert "5 s instead of 30 s" in degradation.message
+
+
+class HaltingNode:
+    """A node with the default settings, whose pods need `seconds`."""
+
+    def __init__(self, address, drop_in):
+        self.seconds = 0
+        self.log = []
+        self.reported = asyncio.Event()
+        self.degraded = Degradations()
+        self.guard = halt_guard.HaltGuard(self, SystemClock(), self.degraded, bus_address=address, drop_in=drop_in)
+
+    @contextmanager
+    def holding(self):
+        self.log.append("held")
+        yield
+        self.log.append("resumed")
+
+    async def stop_pods(self, longest_seconds, _report):
+        self.log.append(longest_seconds)
+        self.reported.set()
+
+    async def needed_seconds(self):
+        return self.seconds
+
+
+async def test_by_default_the_pods_are_halted_until_the_shutdown_is_called_off(address, drop_in, manager, running):
+    node = HaltingNode(address, drop_in)
+    running(node)
+    await locked(manager)
+    manager.PrepareForShutdown(True)
+    await manager.released(node)
+    assert (node.log, drop_in.exists()) == (["held", float("inf")], False)
+    manager.PrepareForShutdown(False)
+    await locked(manager)
+    assert node.log[2:] == ["resumed"]
+
+
+async def test_by_default_the_delay_limit_follows_the_pods(address, drop_in, manager, monkeypatch):
+    monkeypatch.setattr(halt_guard, "POLL_SECONDS", 0.01)
+    node = HaltingNode(address, drop_in)
+    task = asyncio.ensure_future(node.guard.run())
+    node.seconds = 30
+    await eventually(lambda: manager.delay_seconds == 60)
+    node.seconds = 600
+    await eventually(lambda: manager.delay_seconds == 630)
+    assert await node.degraded.collect(()) == []
+    task.cancel()
+    await asyncio.wait({task})
+    assert (manager.delay_seconds, drop_in.exists()) == (5, False)
 
 
 async def test_a_bus_without_logind_and_no_bus_at_all(address, tmp_path):

@@ -53,7 +53,7 @@ class Release:
                     outcomes = dict(zip(together, pool.map(self._run_script, together), strict=True))
                 return outcomes | {script: self._run_script(script) for script in RESTARTING if script in scripts}
             finally:
-                self._windlass("down", "--purge")
+                self._windlass("down", "--purge", "--yes", "--grace=0")
 
     def _windlass(self, *arguments):
         """Run the command by its path. If it is broken, a search of the PATH could find another release's."""

@@ -71,7 +71,7 @@ def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, t
         cluster.wait_ready("imported")
         cluster.run(*program, "status")
     finally:
-        cluster.run(*program, "down", "--purge")
+        cluster.run(*program, "down", "--purge", "--force", "--grace=0")
 
 
 @pytest.mark.parametrize("release", RELEASES_0_1_0)
@@ -91,4 +91,4 @@ def test_the_first_releases_run_on_their_own_backup(cluster, outside, release, t
         cluster.run(*program, "up", *OPTIONS)
         assert page(cluster) == ["started", "started"]
     finally:
-        cluster.run(*program, "down", "--purge")
+        cluster.run(*program, "down", "--purge", "--force", "--grace=0")

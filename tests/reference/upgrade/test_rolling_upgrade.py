@@ -112,7 +112,7 @@ def cluster(previous, tmp_path_factory):
         running.before = running.objects()
         yield running
     finally:
-        running.run(*CURRENT, "down", "--purge")
+        running.run(*CURRENT, "down", "--purge", "--force", "--grace=0")
 
 
 def test_the_new_api_server_serves_the_stored_objects_unchanged(cluster):

@@ -75,7 +75,7 @@ def remove_worker(world):
     with revoking_node(world, worker):
         world.first.windlass("volumes", "move", "--from-node=worker", "--to-node=first")
         world.first.windlass("drain", "worker", "--ignore-daemonsets")
-        worker.windlass("down", "--purge")
+        worker.windlass("down", "--purge", "--yes", "--grace=0")
         assert DATABASE.claim not in world.first.windlass("remove", "worker"), "it reports a moved claim as lost"
     worker.destroy()
 

@@ -32,6 +32,7 @@ def placeholder(container: Obj, started_at: float) -> ContainerStatus:
 class HolderWorker(PodWorker):
     """Publishes the volumes, and then reports the containers as running, so that the pod does not look stuck."""
 
+    has_containers = False
     _is_holding = False
 
     async def _sync(self) -> float | None:

@@ -31,6 +31,8 @@ def is_inspection(pod: Obj) -> bool:
 class Inspector(PodWorker):
     """Reports each container as terminated, with its image's description or the pull's error as the message."""
 
+    has_containers = False
+
     async def _sync(self) -> float | None:
         if self._deleted():
             return await self._delete()

@@ -5,10 +5,11 @@ tcpSocket exists in the API, and always fails.
 
 import asyncio
 import shlex
+from typing import Protocol
 
-from windlass import Obj, RuntimeDriverError
+from windlass import Clock, Obj, RuntimeDriverError
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.runtime import ConnectionSimulating, ExecTimeoutError
+from windlass.plugin.interfaces.runtime import ConnectionSimulating, ExecTimeoutError, RuntimeDriver
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.probes.http import get, http_target
@@ -19,11 +20,22 @@ HTTP_SECONDS = 60.0
 log = get_logger(__name__)
 
 
+class HookContext(Protocol):
+    """What a hook needs of the `AgentContext`. A cleanup has no more than this."""
+
+    runtime: RuntimeDriver
+    clock: Clock
+
+    def event(self, pod: Obj, kind: str, reason: str, message: str, container: str = "") -> None:
+        """Record an event about a pod, or about one container of it."""
+        ...
+
+
 class HookError(Exception):
     """A hook failed. The message may contain the pod's output, so it is logged and not put into an Event."""
 
 
-async def run_hook(context: AgentContext, hook: Obj, container: Obj, container_id: str, ip: str) -> None:
+async def run_hook(context: HookContext, hook: Obj, container: Obj, container_id: str, ip: str) -> None:
     """Run one hook to completion. The caller cancels it at its deadline. Raises HookError."""
     if hook.get("exec"):
         command = hook["exec"].get("command") or ()
@@ -69,13 +81,15 @@ async def post_start(context: AgentContext, pod: Obj, container: Obj, container_
     return True
 
 
-async def pre_stop(context: AgentContext, pod: Obj, container: Obj, container_id: str, ip: str) -> None:
-    """Run the preStop hook, if there is one. A failure causes an Event and has no other effect."""
+async def pre_stop(context: HookContext, pod: Obj, container: Obj, container_id: str, ip: str) -> bool:
+    """Run the preStop hook, if there is one. Return False if it failed, which does not keep the container running."""
     hook = _hook_of(container, "preStop")
     if hook is None:
-        return
+        return True
     try:
         await run_hook(context, hook, container, container_id, ip)
     except HookError as error:
         log.info("pre_stop_hook_failed", container=container_id, error=str(error))
         context.event(pod, "Warning", "FailedPreStopHook", "PreStopHook failed", container["name"])
+        return False
+    return True

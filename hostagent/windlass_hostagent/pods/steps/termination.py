@@ -6,17 +6,18 @@ reverse order. All preStop hooks start at once, as in the kubelet.
 
 import asyncio
 from collections.abc import Coroutine, Sequence
-from typing import Any
+from typing import Any, Protocol
 
 from windlass import Obj
 from windlass.aio import Deadline, every, first
-from windlass.apimachinery.meta import is_sidecar
+from windlass.apimachinery.meta import is_sidecar, key_of
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.metrics import runtime_call
-from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pausing.pauses import Pauses
+from windlass_hostagent.pods.observation import KILLED
 from windlass_hostagent.pods.plan import spec_of
-from windlass_hostagent.pods.steps.hooks import pre_stop
+from windlass_hostagent.pods.steps.hooks import HookContext, pre_stop
 
 DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
@@ -42,6 +43,11 @@ def deletion_grace(pod: Obj) -> float:
     return pod_grace(pod) if granted is None else max(0.0, float(granted))
 
 
+def halt_grace(pod: Obj, longest_seconds: float) -> float:
+    """Return how long a pod may take when its node stops, and allows no more than `longest_seconds`."""
+    return max(min(pod_grace(pod), longest_seconds), MIN_GRACE_SECONDS)
+
+
 def stop_after(pod: Obj) -> dict[str, set[str]]:
     """Return, for each sidecar, the containers that must exit before it is stopped. Pure."""
     spec = pod["spec"]
@@ -50,12 +56,20 @@ def stop_after(pod: Obj) -> dict[str, set[str]]:
     return {name: others | set(sidecars[i + 1 :]) for i, name in enumerate(sidecars)}
 
 
+class TerminationContext(HookContext, Protocol):
+    """What a termination needs of the `AgentContext`."""
+
+    pauses: Pauses
+
+
 class Terminator:
     """Stops the containers of one pod. Remembers whose preStop has begun, so that no hook runs twice."""
 
-    def __init__(self, context: AgentContext) -> None:
+    def __init__(self, context: TerminationContext) -> None:
         self._context = context
         self._hooked: set[str] = set()
+        self._failed_hooks: dict[str, str] = {}
+        """What became of each hook that did not succeed, by container id."""
 
     async def stop(
         self,
@@ -88,7 +102,11 @@ class Terminator:
         if not spec or container.id in self._hooked or deadline.remaining() <= 0:
             return
         self._hooked.add(container.id)
-        await first(pre_stop(self._context, pod, spec, container.id, ip), deadline.passed())
+        hook = asyncio.ensure_future(pre_stop(self._context, pod, spec, container.id, ip))
+        if 0 not in await first(hook, deadline.passed()):
+            self._failed_hooks[container.id] = f"did not finish within {deadline.granted:g} s"
+        elif not hook.result():
+            self._failed_hooks[container.id] = "failed"
         fail_point("agent.after_pre_stop")  # also when the deadline cut the hook short
 
     async def _call_stop(self, container_id: str, seconds: float) -> None:
@@ -121,3 +139,20 @@ class Terminator:
                 ended[name].set()
 
         await every(*(one(c) for c in running))
+
+    async def warnings(self, pod: Obj, stopped: Sequence[ContainerStatus], deadline: Deadline) -> list[str]:
+        """Describe the work that stopped containers could not finish. Raises RuntimeDriverError."""
+        warnings = [
+            f"pod {key_of(pod)}: the preStop hook of container {container.name} {self._failed_hooks[container.id]}"
+            for container in stopped
+            if container.id in self._failed_hooks
+        ]
+        exits = [await self._context.runtime.container_status(container.id) for container in stopped]
+        if deadline.remaining() < MINIMUM_SECONDS and any(one and one.exit_code == KILLED for one in exits):
+            grace = pod_grace(pod)
+            if deadline.granted < grace:
+                what = f"has a grace period of {grace:g} s, but was killed after {deadline.granted:g} s"
+            else:
+                what = f"was killed, because it did not exit within its grace period of {grace:g} s"
+            warnings.append(f"pod {key_of(pod)} {what}")
+        return warnings

@@ -1,7 +1,7 @@
 """`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
 
-import sys
-from contextlib import suppress
+import math
+from contextlib import ExitStack, suppress
 
 import click
 
@@ -11,14 +11,14 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
-from windlass.cli.questions import confirm, is_interactive
-from windlass.cli.terminal import is_terminal
+from windlass.cli.questions import is_interactive, require_consent
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.growth.lock import unchanged, wait_for_restarts
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.docker_volumes import purge_docker_volumes
+from windlass_cluster.lifecycle.halting import is_stopped_for_shutdown, pods_halted
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
 from windlass_cluster.lifecycle.members import containers_left, members, remove_members, stop_agent
 from windlass_cluster.lifecycle.sequence import stop_apiserver, stop_keeping_pods, was_started
@@ -30,8 +30,6 @@ from windlass_cluster.processes.rollout_helper import stop_helper
 from windlass_cluster.volumes import describe_abandoned, describe_retained, describe_volumes
 from windlass_cluster.zookeeper.member_dir import MemberDir
 
-POD_GRACE_SECONDS = 30.0
-"""Kubernetes' default grace period: only pods that request a longer one can be killed early."""
 ADVICE = (
     "The cluster's processes are stopped. Fix the cause (for example, reinstall a missing plugin) and repeat the "
     "command, or run `windlass down --force` and remove the rest by hand."
@@ -49,7 +47,7 @@ CONTAINERS_ADVICE = (
     help="Also remove the data directory: objects, volumes, certificates and logs. The claims that lose their data are "
     "listed first. The tree in a ZooKeeper of your own, and its credentials, are kept.",
 )
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation on a terminal.")
+@click.option("--yes", is_flag=True, help="Do not ask before --purge deletes the data of volumes.")
 @click.option(
     "--keep-pods", is_flag=True, help="Stop only Windlass's own processes. Pods, DNS and the ingress keep serving."
 )
@@ -61,12 +59,13 @@ CONTAINERS_ADVICE = (
 @click.option(
     "--force",
     is_flag=True,
-    help="Continue after cleanup errors and list what could not be removed. A remaining container is still an error.",
+    help="Continue after cleanup errors and list what could not be removed. A remaining container is still an error. "
+    "With --purge, also abandon the machines of pools, and imply --yes unless standard input is a terminal.",
 )
 @click.option(
     "--grace",
     type=click.FloatRange(0),
-    show_default=f"{POD_GRACE_SECONDS:g}, or 0 with --purge",
+    show_default="its terminationGracePeriodSeconds",
     help="Maximum seconds to wait for a pod to terminate before it is killed.",
 )
 @data_dir_option
@@ -75,8 +74,8 @@ def down(  # noqa: PLR0913 - one per option
 ) -> None:
     """Stop the cluster and remove its containers, network interfaces and mounts.
 
-    API objects and volumes are kept unless you pass --purge. Each pod gets its terminationGracePeriodSeconds, but no
-    more than --grace. preStop hooks do not run.
+    API objects and volumes are kept unless you pass --purge. Pods are stopped as if they were deleted, with their
+    preStop hooks and grace periods, and start again at the next `up`.
     """
     if keep_pods and (purge or grace is not None):
         raise click.UsageError(
@@ -87,7 +86,7 @@ def down(  # noqa: PLR0913 - one per option
     click.get_current_context().with_resource(unchanged(data_dir))
     cluster = Cluster.load(data_dir)
     if purge and cluster is not None:
-        _announce_loss(data_dir, yes=yes)
+        _announce_loss(data_dir, yes=yes, force=force)
     elif cluster is not None and not (keep_pods or yes):
         _warn_in_project_directory()
     if cluster is not None:
@@ -97,20 +96,13 @@ def down(  # noqa: PLR0913 - one per option
     if keep_pods:
         _stop_all_but_pods(cluster, data_dir, processes, keep_store=keep_store)
         return
-    if grace is None:
-        grace = 0.0 if purge else POD_GRACE_SECONDS
-    _stop_all(cluster, data_dir, processes, grace, force=force)
+    _stop_all(cluster, data_dir, processes, math.inf if grace is None else grace, force=force)
     if cluster is None:
         click.echo("Nothing runs here" + (f", and nothing was removed from {data_dir.root}" if purge else ""))
     elif purge:
         _purge(cluster, data_dir)
     else:
         click.echo("Windlass is down")
-
-
-def _has_user() -> bool:
-    """Return whether to ask. A script that captures the errors must not wait, even if a terminal has started it."""
-    return is_interactive() and is_terminal(sys.stderr)
 
 
 def _warn_in_project_directory() -> None:
@@ -123,16 +115,23 @@ def _warn_in_project_directory() -> None:
         warn(f"this stops every project on the machine, until `windlass up`; {advice}")
 
 
-def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
-    """List what a purge deletes or abandons. On a terminal, raise Abort unless the user confirms."""
+def _announce_loss(data_dir: DataDir, *, yes: bool, force: bool) -> None:
+    """List what a purge deletes or abandons. Raise Abort or ConfigError unless the user has agreed to that."""
     volumes = describe_volumes(data_dir)
     abandoned = describe_abandoned(data_dir)
+    if abandoned and not force:
+        advice = "Nothing was changed. To abandon them, add --force."
+        raise ConfigError("\n  ".join(["--purge does not remove:", *abandoned]) + f"\n{advice}")
+    losses = []
     if volumes:
-        warn("\n  ".join(["--purge deletes the data of:", *volumes]))
+        losses.append("\n  ".join(["--purge deletes the data of:", *volumes]))
     if abandoned:
-        warn("\n  ".join(["--purge does not remove:", *abandoned]))
-    if (volumes or abandoned) and not yes and _has_user():
-        confirm("Delete it?" if volumes else "Continue?")
+        losses.append("\n  ".join(["--purge does not remove:", *abandoned]))
+    for loss in losses:
+        warn(loss)
+    is_forced_script = force and not is_interactive()
+    if losses and not (yes or is_forced_script):
+        require_consent("Delete it?" if volumes else "Continue?", details="\n".join(losses))
 
 
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:
@@ -166,6 +165,11 @@ def _stop_all_but_pods(
     if cluster is None or not was_started(data_dir, processes):
         click.echo("Nothing runs here")
         return
+    if is_stopped_for_shutdown():  # logind may not have announced it, and systemd is about to kill the pods
+        with pods_halted(cluster, data_dir, math.inf, cleans_up=False):
+            stop_keeping_pods(cluster, data_dir, processes, keep_member=keep_store)
+        click.echo("Windlass and its pods have stopped for the machine's shutdown")
+        return
     stop_keeping_pods(cluster, data_dir, processes, keep_member=keep_store)
     click.echo("Windlass is down and its pods keep running: `windlass up` adopts them, `windlass down` stops them")
 
@@ -176,14 +180,17 @@ def _stop_all(
     """Stop the processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
     started = was_started(data_dir, processes)
     stop_helper(processes)
-    problems = _remove_ingresses(cluster, data_dir, processes)
-    processes.stop("manager", GRACE_SECONDS)  # before the agents, so that it does not react to their absence
+    with ExitStack() as halted:
+        if cluster is not None and cluster.has_agents and started and grace:
+            limit = "" if math.isinf(grace) else f", for up to {grace:g} s (--grace)"
+            click.echo(f"Waiting for pods to terminate{limit}")
+            halted.enter_context(pods_halted(cluster, data_dir, grace, cleans_up=True))
+        problems = _remove_ingresses(cluster, data_dir, processes)
+        processes.stop("manager", GRACE_SECONDS)  # before the agents, so that it does not react to their absence
+        for member in members(cluster, data_dir) if cluster is not None else ():
+            processes.end(member.process, GRACE_SECONDS)  # its record stays until the cleanup succeeds
     try:
         if cluster is not None and cluster.has_agents:
-            for member in members(cluster, data_dir):
-                processes.end(member.process, GRACE_SECONDS)  # its record stays until the cleanup succeeds
-            if started and grace:
-                click.echo(f"Waiting up to {grace:g} s for pods to terminate (--grace)")
             if started:
                 drivers = Drivers.recall(data_dir)
                 problems += remove_members(cluster, data_dir, processes, drivers, grace_seconds=grace, force=force)

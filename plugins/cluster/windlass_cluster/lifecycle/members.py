@@ -32,7 +32,7 @@ if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
 
 GRACE_SECONDS = 20
 CLEANUP_SECONDS = 300
-"""How long a node's cleanup may make no progress, beyond the pods' grace period."""
+"""How long a node's cleanup may make no progress. A wait within a pod's grace period is progress."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +52,10 @@ class Member:
     def options(self, cluster: Cluster, data_dir: DataDir) -> Options:
         """Return the options that identify its node."""
         return node_options(cluster, data_dir, self.name, self.ip, self.pod_cidr)
+
+    def report(self, message: str) -> None:
+        """Print a message about its node."""
+        progress(f"{self.name}: {message}")
 
     def inside(self, command: Sequence[str]) -> list[str]:
         """Wrap a command so that it runs in the agent's network namespace."""
@@ -177,7 +181,7 @@ def clean_member(
 ) -> None:
     """Remove the pods and the network of a stopped agent, and stop its runtime's daemon. Raises WindlassError.
 
-    Each pod gets its own grace period, limited to `grace_seconds`. The pods that this limit affects are reported.
+    Each pod gets its own grace period, limited to `grace_seconds`. The pods that had to be killed are reported.
     """
     if member.host is not None and not member.host.exists:  # as after a reboot, which leaves only the records
         stop_daemons(cluster, data_dir, member.name, processes)
@@ -189,7 +193,7 @@ def clean_member(
     environment = clean_environment(cluster.environment_in(data_dir, member.name))
     try:
         start_runtime(cluster, data_dir, member, processes, drivers)  # only the daemon can remove its containers
-        result = run_while_progressing(command, environment, grace_seconds + CLEANUP_SECONDS)
+        result = run_while_progressing(command, environment, CLEANUP_SECONDS, member.report)
     except subprocess.TimeoutExpired as error:
         raise WindlassError(f"the cleanup of node {member.name} made no progress for {error.timeout:g} s") from error
     finally:
@@ -199,8 +203,6 @@ def clean_member(
         _, is_own_error, text = f"\n{result.stderr.strip()}".rpartition("\nwindlass: ")
         crash = f"the host agent of {member.name} could not clean up:{text[-2000:]}"
         raise WindlassError(text if is_own_error else crash)
-    for killed_early in result.stdout.splitlines():
-        progress(f"{member.name}: {killed_early}")
 
 
 def containers_left(cluster: Cluster, data_dir: DataDir) -> list[str]:

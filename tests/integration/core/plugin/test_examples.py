@@ -143,7 +143,7 @@ def test_all_five_families_replaced_at_once(environment, tmp_path):
             assert "CostAware" in run("windlass", "explain", "pod", server, "--config", config)
             listed = json.loads(run("windlass", "plugins", "list", "-o", "json", "--config", config))
         finally:
-            run("windlass", "down", "--purge", check=False)
+            run("windlass", "down", "--purge", "--yes", "--grace=0", check=False)
     status = {plugin["metadata"]["name"]: plugin["status"] for plugin in listed}
     in_use = dict(driver.split("/") for one in status.values() for driver in one["inUse"])
     assert (in_use["runtimes"], in_use["network_drivers"]) == ("chroot-runtime", "macvlan-network")
@@ -161,13 +161,13 @@ def test_all_five_families_replaced_at_once(environment, tmp_path):
 def test_the_recipe_for_all_at_once_works_as_it_is_written(environment, tmp_path):
     """On two hosts and with admission; the page goes by a Service's name into a volume, and by the Ingress to us."""
     blocks = re.findall(r"^```sh\n(.*?)^```$", (EXAMPLES / "README.md").read_text(), re.MULTILINE | re.DOTALL)
-    script = "set -e\n" + "".join(blocks).replace(INSTALL, "ls -d")
+    script = "set -e\n" + "".join(blocks).replace(INSTALL, "ls -d").replace("--purge", "--purge --yes --grace=0")
     places = {"WINDLASS_DATA_DIR": str(tmp_path / "data"), "TMPDIR": str(tmp_path)}
     with private_network():
         try:
             done = environment.run("bash", "-c", script, cwd=EXAMPLES, **places)
         finally:
-            environment.run("windlass", "down", "--purge", check=False, **places)
+            environment.run("windlass", "down", "--purge", "--yes", "--grace=0", check=False, **places)
     assert done.stdout.count("served by third-party plugins") == 2
     assert "requires the label 'team'" in done.stderr
     for line in (

@@ -42,7 +42,7 @@ def windlass(tmp_path):
         return subprocess.run(command, env=env, capture_output=True, text=True, check=False)
 
     yield run
-    run("down", "--purge", "--force")
+    run("down", "--purge", "--force", "--grace=0")
 
 
 def up(runtime):
@@ -129,6 +129,6 @@ def test_down_says_what_stays_without_its_plugin_and_what_to_do(windlass, tmp_pa
     )
     assert "`windlass down --force`" in broken.stderr
     (tmp_path / "toy.py").unlink()
-    forced = windlass("down", "--purge", "--force")
+    forced = windlass("down", "--purge", "--force", "--grace=0")
     assert "plugin toy is no longer installed" in forced.stderr
     assert (forced.returncode, (tmp_path / "data").exists()) == (0, False)

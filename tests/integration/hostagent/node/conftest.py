@@ -91,7 +91,8 @@ class Machine:
         self.connection.close()  # the API server may be a new one
 
     def down(self) -> None:
-        self.run(sys.executable, "-m", "windlass.cli", "down", "--data-dir", str(self.data_dir), "--purge", check=False)
+        options = ["--data-dir", str(self.data_dir), "--purge", "--yes", "--grace=0"]
+        self.run(sys.executable, "-m", "windlass.cli", "down", *options, check=False)
 
     def record(self, name: str) -> dict[str, Any]:
         found: dict[str, Any] = json.loads((self.data_dir / "run" / f"{name}.json").read_text())

@@ -68,10 +68,17 @@ def with_volumes(data_dir):
     return ["claim shop/db", "snapshot snapcontent-3", "volume pvc-2"]
 
 
-def test_purge_names_the_data_that_it_deletes_without_the_api_or_a_terminal(data_dir, with_volumes):
-    result = windlass(data_dir, "down", "--purge")
+@pytest.mark.parametrize("option", ["--yes", "--force"])
+def test_purge_names_the_data_that_it_deletes_without_the_api_or_a_terminal(data_dir, with_volumes, option):
+    result = windlass(data_dir, "down", "--purge", option)
     assert [line.strip() for line in result.stderr.splitlines()[1:]] == with_volumes
     assert (result.exit_code, data_dir.root.exists()) == (0, False)
+
+
+def test_the_lack_of_a_terminal_is_no_consent(data_dir, with_volumes):
+    result = windlass(data_dir, "down", "--purge")
+    assert (with_volumes[0] in result.stderr, "pass --yes" in str(result.error)) == (True, True)
+    assert (data_dir.agent("n1") / "volumes/local/pvc-1").exists()
 
 
 def test_purge_names_the_old_copies_of_a_claim(data_dir, with_volumes):
@@ -92,15 +99,15 @@ def test_purge_keeps_the_data_unless_the_user_agrees(data_dir, with_volumes, rep
     assert (data_dir.agent("n1") / "volumes/local/pvc-1").exists()
 
 
-@pytest.mark.parametrize("redirect", [(), ("stdout",)])
-def test_purge_asks_on_the_terminal_wherever_its_standard_output_goes(data_dir, with_volumes, redirect):
+@pytest.mark.parametrize("redirect", [(), ("stdout",), ("stdout", "stderr"), ("stdin",), ("stdin", "stdout", "stderr")])
+def test_purge_asks_on_the_terminal_wherever_its_streams_go(data_dir, with_volumes, redirect):
     session = on_terminal(f"down --purge --data-dir {data_dir.root}", (PURGE_QUESTION, "y\n"), redirect=redirect)
     assert session.screen.count(with_volumes[0]) == 1
     assert PURGE_QUESTION not in session.redirected
     assert (session.exit_code, data_dir.root.exists()) == (0, False)
 
 
-@pytest.mark.parametrize(("option", "redirect"), [("--yes", ()), ("", ("stdin",)), ("", ("stdout", "stderr"))])
+@pytest.mark.parametrize(("option", "redirect"), [("--yes", ()), ("--force", ("stdin",))])
 def test_purge_does_not_ask_a_script(data_dir, with_volumes, option, redirect):
     session = on_terminal(f"down --purge {option} --data-dir {data_dir.root}", redirect=redirect)
     assert with_volumes[0] in session.screen + session.redirected
@@ -126,12 +133,16 @@ def test_purge_names_the_data_that_it_leaves(data_dir, tmp_path):
     assert "the Docker volume stays" in windlass(data_dir, "down", "--purge").stdout.splitlines()
 
 
-def test_purge_asks_before_it_abandons_what_a_plugin_has_created(data_dir):
+def test_only_a_forced_purge_abandons_what_a_plugin_has_created(data_dir):
     (data_dir.root / "outlives-purge").mkdir()
     (data_dir.root / "outlives-purge/pools").write_text("the machine cpu-1\n")
-    session = on_terminal(f"down --purge --data-dir {data_dir.root}", ("Continue?", "n\n"))
+    error = windlass(data_dir, "down", "--purge", "--yes").error
+    assert str(error).endswith("the machine cpu-1\nNothing was changed. To abandon them, add --force.")
+    session = on_terminal(f"down --purge --force --data-dir {data_dir.root}", ("Continue?", "n\n"))
     assert "--purge does not remove:\n  the machine cpu-1\n" in session.screen
     assert data_dir.root.exists()
+    assert windlass(data_dir, "down", "--purge", "--force").exit_code == 0
+    assert not data_dir.root.exists()
 
 
 def test_advice_to_purge_names_the_data(data_dir, with_volumes):

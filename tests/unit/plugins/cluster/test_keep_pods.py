@@ -1,12 +1,15 @@
 """`windlass down --keep-pods`, and the `up` or `down` after it, over processes that do nothing."""
 
+import math
+from contextlib import contextmanager
+
 import pytest
 
 from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
 from windlass_cluster.commands import down, up
-from windlass_cluster.lifecycle import sequence
+from windlass_cluster.lifecycle import halting, sequence
 from windlass_cluster.processes import ProcessTable
 
 OWN = ("apiserver", "manager", "hostagent-node1")
@@ -47,6 +50,36 @@ def machine(tmp_path, monkeypatch):
     yield made
     for name in made.running():
         made.processes.stop(name, 0)
+
+
+@pytest.mark.parametrize(
+    ("options", "system", "expected"),
+    [
+        ((), "running", [math.inf]),
+        (("--purge",), "running", [math.inf]),
+        (("--grace", "5"), "running", [5]),
+        (("--grace", "0"), "running", []),
+        (("--keep-pods",), "running", []),
+        (("--keep-pods",), "stopping", [math.inf]),
+    ],
+)
+def test_pods_are_halted_while_all_processes_run(machine, monkeypatch, tmp_path, options, system, expected):
+    seen = []
+
+    @contextmanager
+    def halted_pods(_directory, longest_seconds, _report, *, cleans_up):
+        seen.append((longest_seconds, cleans_up, machine.running()))
+        yield
+        seen.append(("hostagent-node1" in machine.running(),))
+
+    (tmp_path / "systemctl").write_text(f"#!/bin/sh\necho {system}\n")
+    (tmp_path / "systemctl").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "none"))
+    monkeypatch.setattr(halting, "halted_pods", halted_pods)
+    assert machine.windlass("down", *options).exit_code == 0
+    assert seen[::2] == [(seconds, system == "running", set(OWN)) for seconds in expected]
+    assert seen[1::2] == [(False,)] * len(expected)
 
 
 def test_daemons_stay_and_the_next_up_may_have_another_store(machine):

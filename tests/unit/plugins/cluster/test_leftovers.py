@@ -75,6 +75,19 @@ def test_a_forced_purge_keeps_the_data_while_a_pod_has_processes(tmp_path, monke
     assert not data_dir.root.exists()
 
 
+def test_the_lines_of_a_command_are_shown_once_and_while_it_runs(monkeypatch, tmp_path):
+    script = f"echo one; printf tw; until [ -e {tmp_path}/one ]; do sleep 0.01; done; echo o"
+    lines = []
+
+    def show(line):
+        lines.append(line)
+        (tmp_path / line).touch()
+
+    monkeypatch.setattr(progress, "CHECK_SECONDS", 0.01)
+    progress.run_while_progressing(["sh", "-c", script], os.environ, 300, show)
+    assert lines == ["one", "two"]
+
+
 def test_the_steps_of_a_command_are_seen_and_a_stalled_one_is_killed(monkeypatch):
     script = f"import os, signal; os.utime(os.memfd_create({FILE_NAME!r}), ns=(7, 7)); signal.pause()"
     monkeypatch.setattr(progress, "CHECK_SECONDS", 0.01)

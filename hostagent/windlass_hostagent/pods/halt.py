@@ -40,7 +40,7 @@ class PodHalt:
         self.warnings += await self._terminator.warnings(pod, running, self._deadline)
 
     def give_up(self, pod: Obj, error: Exception) -> None:
-        """Stop waiting for a pod whose sync has failed, as when its runtime is down. Its worker tries again."""
+        """Stop waiting for a pod whose runtime fails. Its worker tries again."""
         if not self.is_done.is_set():
             self.warnings.append(f"pod {key_of(pod)} did not stop gracefully: {error}")
             self.is_done.set()

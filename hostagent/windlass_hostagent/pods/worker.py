@@ -267,7 +267,7 @@ class PodWorker:
 
     def _back_off(self, error: Exception) -> float:
         meta = self.pod["metadata"]
-        if self._halt is not None:
+        if self._halt is not None and isinstance(error, RuntimeDriverError):
             self._halt.give_up(self.pod, error)
         expected = isinstance(error, RuntimeDriverError | NetworkDriverError | VolumeDriverError | ApiError | OSError)
         log.warning(

@@ -12,6 +12,7 @@ import pytest
 
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.disk_use import MeasuresDiskUse
 from tests.support.early_attach import AttachesBeforeStart
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.slow_readers import SlowReaders
@@ -42,7 +43,7 @@ def shim_of(dockerd, container_id):
 
 
 @without("test_root_of_a_user_namespace", "test_another_user_of_a_user_namespace")
-class TestDocker(AttachesBeforeStart, ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
+class TestDocker(AttachesBeforeStart, ComposeFeatures, MeasuresDiskUse, SlowReaders, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.disk_use import MeasuresDiskUse
 from tests.support.early_attach import AttachesBeforeStart
 from tests.support.slow_readers import SlowReaders
 from tests.support.suites import OF_CONFINEMENT, without
@@ -20,7 +21,9 @@ from windlass_runtime.process.driver import build
 
 @pytest.mark.root
 @pytest.mark.busybox
-class TestIsolated(AttachesBeforeStart, ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
+class TestIsolated(
+    AttachesBeforeStart, ComposeFeatures, MeasuresDiskUse, SlowReaders, CdiOnRuntime, RuntimeConformance
+):
     follows_runc = True
 
     @pytest.fixture

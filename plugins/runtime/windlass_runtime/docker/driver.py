@@ -35,11 +35,13 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass_hostlib.disk_use import DiskUse
 from windlass_hostlib.presence import Outcome, Presence
 from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate, upper_directories
 from windlass_runtime.docker.container_files import read_archive
+from windlass_runtime.docker.disk_use import disk_use
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, UNAVAILABLE, DockerApiError, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
@@ -502,6 +504,13 @@ class DockerDriver(NamedVolumes, KeepsLayers):
         containers = await self._inventory.containers()
         await self._restore_oom_groups(containers)
         return await self._stats.read(containers)
+
+    async def container_disk_use(self, container_id: str) -> Sequence[DiskUse]:
+        """Measure a container's layer and log."""
+        attrs = await self._inventory.inspect(container_id)
+        if attrs is None:
+            return ()
+        return await disk_use(self._engine, attrs, self._image_dir)
 
     async def _restore_oom_groups(self, containers: Sequence[Mapping[str, Any]]) -> None:
         self._oom_groups_at = self._clock.monotonic()

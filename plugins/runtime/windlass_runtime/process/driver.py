@@ -26,6 +26,7 @@ from windlass.aio import within
 from windlass.clock import SystemClock
 from windlass.plugin.hostfs.files import sync_directory, write_atomically
 from windlass.plugin.hostfs.privileges import Ability, can
+from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import (
@@ -44,6 +45,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import KeptLayer, Restriction, RuntimeFeatures
+from windlass_hostlib.disk_use import DiskUse
 from windlass_hostlib.workers import DirectoryWatch, LogFiles, PodUsage
 from windlass_oci import platforms
 from windlass_oci.registries.settings import RegistrySettings
@@ -494,6 +496,10 @@ class ProcessDriver(KeepsLayers):
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Measure every running container."""
         return await asyncio.to_thread(self._stats.read_all)
+
+    async def container_disk_use(self, container_id: str) -> Sequence[DiskUse]:
+        """Measure a container's layer and log."""
+        return await in_own_thread(self._stats.disk_use, container_id)
 
     async def import_images(self, archive: str) -> Sequence[str]:
         """Unpack the images of an archive."""

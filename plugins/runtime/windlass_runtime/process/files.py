@@ -1,6 +1,7 @@
 """State files, process identity and descriptor passing. Standard library only: the shim imports this."""
 
 import array
+import contextlib
 import functools
 import json
 import os
@@ -9,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 READ_BYTES = 64 * 1024
+SPARE_BYTES = 4096
 
 
 def read_bytes(path: str | Path) -> bytes:
@@ -35,6 +37,28 @@ def write_json(path: Path, value: Any) -> None:
     except OSError:
         temporary.unlink(missing_ok=True)
         raise
+
+
+def reserve_json(path: Path) -> None:
+    """Set aside the disk space for `write_reserved_json`, if there is any."""
+    with contextlib.suppress(OSError):
+        _spare_of(path).write_bytes(b" " * SPARE_BYTES)
+
+
+def write_reserved_json(path: Path, value: Any) -> None:
+    """Write a small file atomically, also on a disk that has filled up since `reserve_json`."""
+    try:
+        write_json(path, value)
+    except OSError:
+        if not _spare_of(path).exists():
+            raise
+        with _spare_of(path).open("r+b") as spare:  # in place, and JSON allows the blanks that remain
+            spare.write(json.dumps(value).encode())
+        _spare_of(path).replace(path)
+
+
+def _spare_of(path: Path) -> Path:
+    return path.with_name(f".{path.name}.spare")
 
 
 def read_json(path: str | Path) -> dict[str, Any] | None:

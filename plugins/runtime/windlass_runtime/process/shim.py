@@ -28,7 +28,15 @@ from windlass_runtime.linux.hooks import Hooks
 from windlass_runtime.process import external, frames
 from windlass_runtime.process.console import Client, Console, send_exit
 from windlass_runtime.process.crilog import LogWriter
-from windlass_runtime.process.files import boot_id, open_pipes, read_bytes, start_time, write_json
+from windlass_runtime.process.files import (
+    boot_id,
+    open_pipes,
+    read_bytes,
+    reserve_json,
+    start_time,
+    write_json,
+    write_reserved_json,
+)
 from windlass_runtime.process.spawning import Child, spawn
 
 START_ERROR = 128
@@ -288,6 +296,7 @@ def run_container(
     """
     stages = {hook["stage"] for hook in (config.get("cdi") or {}).get("hooks", ())}
     hooks = Hooks(directory, config) if stages else None
+    reserve_json(directory / "exit.json")  # another pod may fill the disk, and a success must not become a failure
     try:
         child, streams = _spawn(directory, config, lock, hooks, template)
     except OSError as error:
@@ -359,7 +368,7 @@ def record_exit(directory: Path, config: Config, code: int, message: str = "") -
 
 def _write_exit(directory: Path, code: int, reason: str, message: str) -> None:
     ended = {"exit_code": code, "finished_at": time.time(), "reason": reason, "message": message}
-    write_json(directory / "exit.json", ended)
+    write_reserved_json(directory / "exit.json", ended)
 
 
 def load(directory: Path) -> Config:

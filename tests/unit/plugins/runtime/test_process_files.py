@@ -1,6 +1,7 @@
 """The process runtime's small parts: logs, cgroup files, identities, frames, translation. No container runs."""
 
 import asyncio
+import errno
 import os
 import signal
 from pathlib import Path
@@ -12,7 +13,7 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResourc
 from windlass_hostlib.workers import DirectoryWatch
 from windlass_runtime import pod_cgroups
 from windlass_runtime.linux import capabilities, cgroups, identity, rootfs, syscalls
-from windlass_runtime.process import frames, records, stats, translate
+from windlass_runtime.process import files, frames, records, stats, translate
 from windlass_runtime.process.crilog import MAX_PIECE, LogWriter, rotated
 from windlass_runtime.process.driver import build
 from windlass_runtime.process.images.store import LocalImage
@@ -440,3 +441,16 @@ def test_a_reader_that_has_fallen_behind_skips_no_rotated_file(tmp_path):
     assert b"".join(line.content for line in lines) == b"b\nc\nd\ne\n"
     assert list(reader.read()) == []
     reader.close()
+
+
+def test_a_reserved_record_is_written_on_a_full_disk(tmp_path, monkeypatch):
+    def fail(_path, _content):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    files.reserve_json(tmp_path / "exit.json")
+    assert files.read_json(tmp_path / "exit.json") is None
+    monkeypatch.setattr(type(tmp_path), "write_bytes", fail)
+    files.write_reserved_json(tmp_path / "exit.json", {"exit_code": 0})
+    assert files.read_json(tmp_path / "exit.json") == {"exit_code": 0}
+    with pytest.raises(OSError, match="No space"):
+        files.write_reserved_json(tmp_path / "other.json", {})

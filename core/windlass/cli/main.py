@@ -22,12 +22,15 @@ from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import collecting_for_command, seldom_collecting
 from windlass.plugin.loading.reserved import is_reserved
 from windlass.plugin.registration import CommandRegistration
+from windlass.serving import oom
 from windlass.version import is_core_alone
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
     from windlass.cli.plugin_commands import PluginCommands
+
+SERVERS = frozenset({"apiserver", "manager", "hostagent", "ingress"})
 
 ARGUMENTS = "windlass.arguments"
 COMMANDS = "windlass.plugin_commands"
@@ -236,6 +239,10 @@ def cli() -> None:
     """Run containers on many machines from Kubernetes manifests or Docker Compose files."""
 
 
+def _is_server() -> bool:
+    return not SERVERS.isdisjoint(sys.argv[1:2]) or "windlass.cli.single_process" in sys.orig_argv
+
+
 def main(run: Callable[..., Any] = cli.main) -> None:
     """Run the command line. An expected error is reported as one line on stderr, with exit code 1."""
     atexit.register(gc.freeze)  # the interpreter's last collections take a fifth of a short command's time
@@ -243,7 +250,7 @@ def main(run: Callable[..., Any] = cli.main) -> None:
     complete_short_writes(sys.stderr)
     # A traceback quotes users' text, and is printed after the block below has ended.
     sys.excepthook = filtered_output()(sys.excepthook)
-    with filtered_output():
+    with filtered_output(), oom.as_server() if _is_server() else oom.as_command():
         try:
             run(prog_name="windlass")
         except WindlassError as error:

@@ -21,6 +21,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from windlass.files import short_path
+from windlass.serving import oom
 
 KEEPER = """{
 read -r _ <&1; errors=0
@@ -70,15 +71,16 @@ def leave_keeper(
         where = str(path.absolute())
         identity = str(temporary.stat().st_ino)
         command = [sys.executable, "-P", "-m", module, where, identity, ",".join(map(str, descriptors)), *arguments]
-        subprocess.run(  # noqa: S603 - our own command
-            ["/bin/sh", "-c", KEEPER, where, *command],
-            stdin=subprocess.DEVNULL,
-            stdout=keepers_end.fileno(),
-            pass_fds=descriptors,
-            cwd="/",
-            start_new_session=True,
-            check=False,
-        )
+        with oom.starting_daemon():
+            subprocess.run(  # noqa: S603 - our own command
+                ["/bin/sh", "-c", KEEPER, where, *command],
+                stdin=subprocess.DEVNULL,
+                stdout=keepers_end.fileno(),
+                pass_fds=descriptors,
+                cwd="/",
+                start_new_session=True,
+                check=False,
+            )
         temporary.replace(path)
         on_failure.pop_all()
     return own_end

@@ -15,6 +15,7 @@ from windlass import Clock, RuntimeDriverError
 from windlass.aio import first, shielded
 from windlass.files import write_atomically
 from windlass.plugin.hostfs.cgroup_files import CGROUPS, container_groups
+from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pausing import freezer
@@ -130,7 +131,8 @@ async def _start_guard(files: Sequence[str], data_dir: Path, max_seconds: float)
     command = [sys.executable, "-I", "-S", freezer.__file__, str(max_seconds), *files]
     try:
         write_atomically(data_dir / JOURNAL, "\n".join(files))
-        return await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, start_new_session=True)
+        with starting_daemon():
+            return await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, start_new_session=True)
     except OSError as error:
         raise RuntimeDriverError(f"cannot pause the containers: {error}") from error
 

@@ -14,6 +14,7 @@ from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.contracts import KINDS, DriverKind, is_plain
 from windlass.plugin.isolation.peer import Peer
 from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, reject_reference
+from windlass.serving import oom
 
 
 def describe(kind: DriverKind, driver: Any) -> dict[str, Any]:
@@ -67,7 +68,8 @@ def main() -> None:
     die_with_parent()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C, and then closes the socket
     configure_logging("info")
-    asyncio.run(_serve(socket.socket(fileno=int(sys.argv[1]))))
+    with oom.as_server():
+        asyncio.run(_serve(socket.socket(fileno=int(sys.argv[1]))))
 
 
 if __name__ == "__main__":

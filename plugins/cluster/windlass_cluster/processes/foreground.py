@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from windlass.aio.liveness import CHECK_SECONDS
 from windlass.cli.local.processes.control import SOCKET, Control
+from windlass.serving import oom
 from windlass_cluster.processes.table import ProcessTable
 
 
@@ -34,6 +35,7 @@ def in_foreground(
     """
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, _terminate)
+    oom.protect()
     try:
         yield
         notify("READY=1")

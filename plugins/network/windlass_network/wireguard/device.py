@@ -12,6 +12,7 @@ from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.generic.wireguard import WireGuard
 
 from windlass import NetworkDriverError
+from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_hostlib.hostnet.tools import TIMEOUT_SECONDS, find_tool
 from windlass_network.netlink import index_of
@@ -67,9 +68,10 @@ def _start_userspace(name: str) -> None:
         raise NetworkDriverError(MISSING)
     quiet: dict[str, Any] = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL)
     try:
-        subprocess.run(  # noqa: S603 - a fixed tool, no shell
-            [program, name], env={}, cwd="/", start_new_session=True, timeout=TIMEOUT_SECONDS, check=True, **quiet
-        )
+        with starting_daemon():
+            subprocess.run(  # noqa: S603 - a fixed tool, no shell
+                [program, name], env={}, cwd="/", start_new_session=True, timeout=TIMEOUT_SECONDS, check=True, **quiet
+            )
     except subprocess.SubprocessError as error:
         raise NetworkDriverError(f"wireguard-go did not start; `wireguard-go -f {name}` shows why") from error
 

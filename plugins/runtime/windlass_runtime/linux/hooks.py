@@ -145,6 +145,9 @@ def _run_hook(hook: Mapping[str, Any], state: Mapping[str, Any]) -> None:
     with _memory_file(json.dumps(state).encode()) as stdin, _memory_file(b"") as output:
         with sys_.describing(f"cannot run {title}"):
             pid = _spawn(hook, stdin.fileno(), output.fileno())
+        if not hook["stage"].endswith("Container"):  # it would inherit the shim's protection from the OOM killer
+            with contextlib.suppress(OSError):
+                Path(f"/proc/{pid}/oom_score_adj").write_text("1000")
         has_exited = _wait_exit(pid, timeout_seconds)
         if not has_exited:
             os.killpg(pid, signal.SIGKILL)

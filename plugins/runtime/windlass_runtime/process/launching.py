@@ -14,6 +14,7 @@ from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass_runtime.process import files, monitor
 
 PROGRAM = Path(__file__).with_name("launcher.py")
@@ -102,7 +103,7 @@ class Launcher:
         """Start the launcher without waiting for it."""
         self.close()
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        with its:
+        with its, starting_daemon():
             self._process = subprocess.Popen(  # noqa: S603 - our own program
                 [sys.executable, "-I", "-S", str(PROGRAM), str(its.fileno()), *self._arguments],
                 stdin=subprocess.DEVNULL,

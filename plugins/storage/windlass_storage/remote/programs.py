@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_storage.remote.worker.layout import ShareError
 
@@ -58,7 +59,8 @@ def run(
 
 def in_worker(operation: str, **arguments: Any) -> Any:
     """Call a function of `worker.main` in a new process."""
-    done = run(*WORKER, given=json.dumps([operation, arguments]))
+    with starting_daemon():
+        done = run(*WORKER, given=json.dumps([operation, arguments]))
     if done.returncode:
         raise ShareError(f"{operation} exited with {done.returncode}: {done.stderr.strip()[-300:]}", "Internal")
     response = json.loads(done.stdout)

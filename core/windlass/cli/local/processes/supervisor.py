@@ -26,6 +26,7 @@ from windlass.cli.local.processes.records import ProcessRecord, Records
 from windlass.clock import rfc3339
 from windlass.files import short_path
 from windlass.plugin.hostfs.log_rotation import rotate
+from windlass.serving import oom
 from windlass.serving.open_files import raise_open_files_limit
 
 SEND_SECONDS = 10.0
@@ -259,6 +260,7 @@ def main(run_dir: Path, log_dir: Path, *, resume: bool = False, kind: type[Super
     """Supervise a data directory, unless another supervisor does. The socket stays behind only after a crash."""
     os.chdir("/")
     raise_open_files_limit()  # for everything that it starts
+    oom.protect()  # likewise
     lock = os.open(run_dir, os.O_RDONLY)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

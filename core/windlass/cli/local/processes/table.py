@@ -10,6 +10,7 @@ from windlass.cli.local.processes.location import record_location
 from windlass.cli.local.processes.records import ProcessRecord, Records, check_python, clean_environment, spawn
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import WindlassError
+from windlass.serving import oom
 
 SUPERVISOR = "supervisor"
 RUN_MODULE = (OWN_PYTHON, "-P", "-m")
@@ -139,7 +140,8 @@ class ProcessTable(Records):
         deadline = time.monotonic() + START_SECONDS
         pid = 0
         while (control := self._connected()) is None:
-            pid = pid or spawn(command, clean_environment({}), log)
+            with oom.protected():
+                pid = pid or spawn(command, clean_environment({}), log)
             exited, status = os.waitpid(pid, os.WNOHANG)
             if status or time.monotonic() > deadline:
                 raise WindlassError(f"the supervisor did not start; see {log}")

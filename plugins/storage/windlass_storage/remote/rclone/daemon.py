@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from windlass.plugin.hostfs.cgroup_files import CGROUPS
+from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_storage.remote.filesystem.spool import Spool
 from windlass_storage.remote.programs import environment, require
@@ -108,15 +109,16 @@ class Daemon:
         (self.directory / "log").unlink(missing_ok=True)
         with (self.directory / "lock").open("ab") as lock, (self.directory / "log").open("ab") as log:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            process = subprocess.Popen(  # noqa: S603 - the command is constant
-                FILE_SYSTEM,
-                stdin=subprocess.PIPE,
-                stdout=lock,
-                stderr=log,
-                env=environment(),
-                cwd="/",
-                start_new_session=True,
-            )
+            with starting_daemon():
+                process = subprocess.Popen(  # noqa: S603 - the command is constant
+                    FILE_SYSTEM,
+                    stdin=subprocess.PIPE,
+                    stdout=lock,
+                    stderr=log,
+                    env=environment(),
+                    cwd="/",
+                    start_new_session=True,
+                )
         with process:
             leave_unit(process.pid)  # it waits for its input, so it has no child yet
             try:

@@ -196,7 +196,12 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     default=True,
     help="Let a pod with the annotation windlass.dev/namespaced-sysctls set any sysctl of its own namespaces.",
 )
-@click.option("--pod-max-pids", default=0, help="Maximum number of processes per pod. 0 means no limit.")
+@click.option(
+    "--pod-max-pids",
+    type=click.IntRange(min=-1),
+    show_default="a quarter of the node's",
+    help="Maximum number of processes and threads per pod. 0 means no limit.",
+)
 @click.option(
     "--cgroup-root",
     default="/",

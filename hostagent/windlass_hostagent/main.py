@@ -34,6 +34,7 @@ from windlass.plugin.isolation.watchdog import watched_loop
 from windlass.plugin.loading.in_use import read_extra_runtimes, write_in_use
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
+from windlass.serving import oom
 from windlass.serving.api_servers import MEMORY
 from windlass_hostagent.agent import HostAgent, NodeSettings
 from windlass_hostagent.deferred_package import defer_package
@@ -135,7 +136,7 @@ class AgentConfig:
     resolv_conf: Path | None = None
     allowed_unsafe_sysctls: Sequence[str] = ()
     namespaced_sysctls: bool = True
-    pod_max_pids: int = 0
+    pod_max_pids: int | None = None
     cgroup_root: str = "/"
     seccomp_default: bool = False
     shutdown_grace_period: float = 0.0
@@ -404,6 +405,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         allowed_unsafe_sysctls=tuple(config.allowed_unsafe_sysctls),
         namespaced_sysctls=config.namespaced_sysctls,
         max_pids=config.pod_max_pids,
+        agent_oom_score_adj=oom.own_score(),
         cgroup_root=f"{config.cgroup_root}/kubepods".lstrip("/"),
         apparmor=read_or_empty("/sys/module/apparmor/parameters/enabled").startswith("Y"),
         selinux=Path("/sys/fs/selinux/enforce").exists(),

@@ -1,16 +1,19 @@
 """Evicts the pods that exceed their own limits, and one pod at a time while memory or process IDs are short."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from windlass import Clock, Obj
 from windlass.logs import get_logger
+from windlass_hostagent.confinement.keeper import LimitKeeper
 from windlass_hostagent.eviction.evictor import Evictor, Fail, keep_checking
 from windlass_hostagent.eviction.pressure import DISK_PRESSURE, GracePeriods, Pressure
 from windlass_hostagent.eviction.ranking import PodUsage, eviction_message, has_storage_limit, limit_breach, rank
+from windlass_hostagent.eviction.suspects import suspects, within_cgroup
 from windlass_hostagent.eviction.thresholds import CONDITIONS, Shortage, Threshold, shortages
 from windlass_hostagent.eviction.usage import pod_usage
 from windlass_hostagent.stats.collector import StatsCollector
+from windlass_hostagent.stats.sample import NodeSample
 
 log = get_logger(__name__)
 
@@ -38,7 +41,9 @@ class EvictionManager:
         clock: Clock,
         pods: Callable[[], Sequence[Obj]],
         fail: Fail,
+        limits: LimitKeeper | None = None,
     ) -> None:
+        self._limits = limits
         self._collector = collector
         self._thresholds = [t for t in (*policy.hard, *policy.soft) if CONDITIONS[t.signal] != DISK_PRESSURE]
         self._grace_periods = GracePeriods(clock)
@@ -56,7 +61,7 @@ class EvictionManager:
         sample = self._collector.latest
         if sample is None:
             return
-        found = shortages(sample, self._thresholds)
+        found = self._shortages(sample)
         self.pressure.note(found, self._clock.monotonic())
         # Sampling every pod and adding up its usage is most of a check's cost.
         is_usage_needed = found or any(map(has_storage_limit, self._pods()))
@@ -70,12 +75,24 @@ class EvictionManager:
         if due and not self._evictor.is_waiting():
             self._evict_one(due[0], usage)
 
+    def _shortages(self, sample: NodeSample) -> list[Shortage]:
+        """Measure the memory again: since the sample, the kernel may have killed the pod that took it."""
+        memory = self._limits.node_memory() if self._limits else None
+        if memory is None:
+            return shortages(sample, self._thresholds)
+        thresholds = self._thresholds
+        if memory.total < sample.memory.total:
+            thresholds = [within_cgroup(threshold, memory.total) for threshold in thresholds]
+        return shortages(replace(sample, memory=memory), thresholds)
+
     async def _usage(self) -> dict[str, PodUsage]:
         summary = await self._collector.summary()
-        return pod_usage(summary, self._collector.containers())
+        usage = pod_usage(summary, self._collector.containers())
+        current = await self._limits.memory_by_pod() if self._limits else {}
+        return usage | {uid: replace(usage.get(uid, PodUsage()), memory=used) for uid, used in current.items()}
 
     def _evict_one(self, shortage: Shortage, usage: Mapping[str, PodUsage]) -> None:
-        ranked = rank(self._evictor.evictable(), usage, shortage.resource)
+        ranked = rank(suspects(self._evictor.evictable(), usage, shortage.resource), usage, shortage.resource)
         if not ranked:
             log.warning("nothing_to_evict", signal=shortage.signal, available=shortage.available)
             return

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Obj
+from windlass_hostagent.confinement.keeper import LimitKeeper
 from windlass_hostagent.eviction.disk.guard import DiskGuard, DiskParts
 from windlass_hostagent.eviction.disk.meter import DiskMeter
 from windlass_hostagent.eviction.disk.reserve import Reserve
@@ -82,12 +83,17 @@ class NodeMaintenance:
         self.images = ImageGarbageCollector(
             context.runtime, context.clock, lambda: self.stats.latest, settings.image_gc, context.imported_images
         )
+        self._limits = LimitKeeper(context, pods, settings.eviction.hard)
+        self._has_real_pods = context.runtime_name != SIMULATED
+        if self._has_real_pods:
+            context.confine = self._limits.confine
         self.evictions = EvictionManager(
             collector=self.stats,
             policy=settings.eviction,
             clock=context.clock,
             pods=pods,
             fail=fail,
+            limits=self._limits,
         )
         volume_drivers = context.volumes.all_drivers() if context.volumes else []
         parts = DiskParts(
@@ -139,6 +145,8 @@ class NodeMaintenance:
         self.stats.is_on_demand = self._settings.stats_on_demand and not self._watchers.needs_every_sample
         group.create_task(self.stats.run(), name="stats")
         group.create_task(self._memory_kills.run(), name="memory-kills")
+        if self._has_real_pods:
+            group.create_task(self._limits.run(), name="limits")
         group.create_task(self.images.run(), name="image-gc")
         group.create_task(self.evictions.run(), name="eviction")
         group.create_task(self.disks.run(), name="disks")

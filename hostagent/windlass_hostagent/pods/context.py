@@ -143,6 +143,7 @@ class AgentContext:
     images: ImageSource
     fetch: Callable[[str, str, str], Any]
     on_sandbox: Callable[[str, str], None] = field(default=lambda _sandbox_id, _uid: None)
+    confine: Callable[[Obj], Awaitable[None]] | None = None
     node: Obj | None = None
     on_static_status: Callable[[Obj], None] = field(default=lambda _pod: None)
     allocatable: Mapping[str, str] = field(default_factory=dict)

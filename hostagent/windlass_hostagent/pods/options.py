@@ -22,8 +22,10 @@ def default_parallel_starts() -> int:
 
 @dataclass(frozen=True, slots=True)
 class PodOptions:
-    """`max_pids` limits each pod's processes; 0 means no limit. With an empty `cgroup_root`, pods have no cgroup.
+    """With an empty `cgroup_root`, pods have no cgroup.
 
+    `max_pids` limits each pod's processes; 0 means no limit, and None the default of `confinement`.
+    `agent_oom_score_adj` is the agent's own value, above which containers must stay.
     `log_root` holds `pods` and `containers` for log collectors; None disables them.
     `complete_jobs` tells a simulating runtime that the containers of Jobs and of Helm's hook pods exit by themselves.
     With `oom_group`, an OOM kill stops all processes of a container.
@@ -39,7 +41,8 @@ class PodOptions:
     security: SecurityDefaults = field(default_factory=SecurityDefaults)
     allowed_unsafe_sysctls: Sequence[str] = ()
     namespaced_sysctls: bool = True
-    max_pids: int = 0
+    max_pids: int | None = None
+    agent_oom_score_adj: int | None = None
     cgroup_root: str = "kubepods"
     apparmor: bool = False
     log_root: Path | None = None

@@ -123,6 +123,10 @@ class CounterReader:
         is_counted = any(numbers.startswith(major) for numbers in parse_blkio(text, ""))
         return f"{major}{os.minor(device)}" if text and not is_counted else ""
 
+    def node_oom_kills(self) -> int:
+        """Return how many processes of this machine the kernel has killed for lack of memory, or `UNKNOWN`."""
+        return number_of(read_text(f"{self._proc}/vmstat"), "oom_kill", UNKNOWN)
+
     def oom_kills(self, container: ContainerStatus) -> int:
         """Return how many processes of a container the kernel has killed for lack of memory.
 

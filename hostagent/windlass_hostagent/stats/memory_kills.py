@@ -20,7 +20,7 @@ log = get_logger(__name__)
 
 
 class MemoryKills:
-    """Watches the containers that have a memory limit. `pods` returns this node's pods."""
+    """Watches the containers, which costs nothing until the kernel kills a process. `pods` returns this node's pods."""
 
     def __init__(
         self, context: AgentContext, pods: Callable[[], Sequence[Obj]], reader: CounterReader | None = None
@@ -30,6 +30,7 @@ class MemoryKills:
         self._reader = reader or CounterReader()
         self._begun = context.clock.now().timestamp()
         self._counts: dict[str, int] = {}
+        self._node_count: int | None = None
 
     async def run(self) -> None:
         """Poll until cancelled."""
@@ -42,19 +43,14 @@ class MemoryKills:
 
     async def poll(self) -> None:
         """Report the kills since the last poll. Raises RuntimeDriverError, TimeoutError and OSError."""
-        limited = {
-            (pod["metadata"]["uid"], spec["name"]): pod
-            for pod in self._pods()
-            for spec in (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
-            if "memory" in ((spec.get("resources") or {}).get("limits") or ())
-        }
+        node_count = self._reader.node_oom_kills()
+        pods = {pod["metadata"]["uid"]: pod for pod in self._pods()}
+        if node_count == self._node_count or not pods:
+            return
         async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
-            listed = await self._context.runtime.list_containers() if limited else ()
-        watched = [
-            container
-            for container in listed
-            if container.pid and (container.labels.get(LABEL_UID), container.name) in limited
-        ]
+            listed = await self._context.runtime.list_containers()
+        self._node_count = None if node_count < 0 else node_count
+        watched = [container for container in listed if container.pid and container.labels.get(LABEL_UID) in pods]
         if not watched:
             return
         counts = await asyncio.to_thread(
@@ -65,7 +61,5 @@ class MemoryKills:
             if counts[container.id] > self._counts.get(
                 container.id, counts[container.id] if container.started_at < self._begun else 0
             ):
-                self._context.event(
-                    limited[container.labels[LABEL_UID], container.name], "Warning", REASON, MESSAGE, container.name
-                )
+                self._context.event(pods[container.labels[LABEL_UID]], "Warning", REASON, MESSAGE, container.name)
         self._counts = counts

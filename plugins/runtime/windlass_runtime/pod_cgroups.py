@@ -9,17 +9,12 @@ from pathlib import Path
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.cgroup_files import number_of, read_number, read_text
 from windlass.plugin.interfaces.runtime import ContainerResources
+from windlass_hostlib.slice_names import slice_names
 from windlass_hostlib.workers import PodUsage
 from windlass_runtime.linux import cgroups
 from windlass_runtime.usage import group_usage
 
 log = get_logger(__name__)
-
-
-def slice_names(parent: str) -> list[str]:
-    """Return the slices of a path, outermost first: /kubepods/burstable/podX is kubepods-burstable-podX.slice. Pure."""
-    parts = [part.replace("-", "_") for part in parent.split("/") if part]
-    return ["-".join(parts[: end + 1]) + ".slice" for end in range(len(parts))]
 
 
 def docker_parent(parent: str, *, systemd: bool) -> str:

@@ -1,6 +1,7 @@
 """Resource requests and limits as cgroup values. Pure."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from windlass import Obj
 from windlass.apimachinery.memoize import memoize_by_value
@@ -13,6 +14,8 @@ from windlass_kinds.rules.pod_resources import container_limits, container_reque
 OOM_GUARANTEED = -997
 """The kubelet's value: just above the sandbox's -998, so that the sandbox is killed last."""
 OOM_BEST_EFFORT = 1000
+OOM_ABOVE_SERVERS = 500
+"""With this lead, even a tiny process is killed before a server that has less than half of the memory."""
 MIN_CPU_MILLIS = 2
 """Gives the lowest CPU weight. A cgroup without one would weigh as much as a request for a whole core or more."""
 
@@ -65,12 +68,20 @@ def _protected_memory(spec: Obj, container: Obj) -> int:
     return memory
 
 
-def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
+def above_servers(resources: ContainerResources, agent_score: int | None) -> ContainerResources:
+    """Raise a container's `oom_score_adj` so far that the kernel kills it before one of Windlass's servers."""
+    if agent_score is None:
+        return resources
+    lowest = min(agent_score + OOM_ABOVE_SERVERS, OOM_BEST_EFFORT)
+    return replace(resources, oom_score_adj=max(resources.oom_score_adj, lowest))
+
+
+def pod_resources(pod: Obj, max_pids: int | None = None) -> ContainerResources:
     """Return the limits of a pod's cgroup.
 
     Without a pod-level limit, a resource is limited only if it is in every container.
     """
-    return _pod_resources(pod["spec"], max_pids)
+    return _pod_resources(pod["spec"], max_pids or 0)
 
 
 @memoize_by_value

@@ -14,7 +14,7 @@ from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pods.config.docker_defaults import has_docker_defaults
 from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand_all, sources
 from windlass_hostagent.pods.config.host_devices import host_devices
-from windlass_hostagent.pods.config.resources import container_resources
+from windlass_hostagent.pods.config.resources import above_servers, container_resources
 from windlass_hostagent.pods.config.security import SecurityError, container_security
 from windlass_hostagent.pods.config.service_env import MASTER, service_env
 from windlass_hostagent.pods.context import AgentContext
@@ -105,7 +105,9 @@ def container_config(
             LABEL_HASH: definition_hash(spec),
         },
         mounts=tuple(mounts),
-        resources=container_resources(pod, spec, context.capacity.memory_bytes),
+        resources=above_servers(
+            container_resources(pod, spec, context.capacity.memory_bytes), context.options.agent_oom_score_adj
+        ),
         stdin=bool(spec.get("stdin")),
         tty=bool(spec.get("tty")),
         stdin_once=bool(spec.get("stdinOnce")),

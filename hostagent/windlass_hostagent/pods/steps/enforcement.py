@@ -39,7 +39,7 @@ async def report_unenforced(context: AgentContext, pod: Obj, container: Obj, con
     with suppress(RuntimeDriverError):  # a container must restart even if its RuntimeClass cannot be read
         handler = await runtime_handler_of(context, pod)
     enforced = context.features.of(handler).enforces
-    wanted = restrictions_of(pod, container, config, context.options.max_pids)
+    wanted = restrictions_of(pod, container, config, context.options.max_pids or 0)
     if handler == context.runtime_name:  # the pod has the runtime that it selects
         wanted.remove(Restriction.RUNTIME_HANDLER)
     missing = ", ".join(restriction for restriction in wanted if restriction not in (enforced or ()))

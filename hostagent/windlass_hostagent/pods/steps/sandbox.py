@@ -174,6 +174,8 @@ async def run_sandbox(context: AgentContext, pod: Obj, attempt: int) -> str:
         context.event(pod, "Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
         raise
     context.on_sandbox(sandbox_id, pod["metadata"]["uid"])
+    if context.confine:
+        await context.confine(pod)
     for warning in resolver(context, pod)[1] if context.runtime_name != SIMULATED else ():
         context.event(pod, "Warning", warning.reason, warning.message)
     return sandbox_id

@@ -47,7 +47,7 @@ def sample(containers, *, memory=2 * GIB, disk=50 * GIB):
 
 
 class Box:
-    def __init__(self, pods, hard="memory.available<1Gi,nodefs.available<10%"):
+    def __init__(self, pods, hard="memory.available<1Gi,nodefs.available<10%", limits=None):
         self.clock = FakeClock()
         self.collector = Collector(pods)
         self.evicted = []
@@ -63,6 +63,7 @@ class Box:
             clock=self.clock,
             pods=lambda: pods,
             fail=self.fail,
+            limits=limits,
         )
 
     def fail(self, uid, cause):
@@ -88,6 +89,50 @@ async def test_one_pod_per_round_the_greediest_first():
     assert box.manager.pressure.conditions(box.clock.monotonic())["MemoryPressure"]
 
 
+async def test_a_small_pod_is_spared_even_if_it_has_the_lower_priority():
+    box = Box([pod("small"), pod("hog", priority=1000)])
+    assert await box.check([stats("small", GIB // 5), stats("hog", GIB)], memory=GIB // 2) == ["hog"]
+
+
+async def test_among_pods_of_a_similar_size_the_priority_decides():
+    box = Box([pod("low"), pod("high", priority=1000)])
+    assert await box.check([stats("low", GIB // 4), stats("high", GIB)], memory=GIB // 2) == ["low"]
+
+
+async def test_a_pod_whose_eviction_would_free_next_to_nothing_stays():
+    assert await Box([pod("tiny")]).check([stats("tiny", 31 << 20)], memory=0) == []
+
+
+class Limits:
+    """What the pods' cgroups show now, as opposed to the last sample."""
+
+    def __init__(self, total, available, **used):
+        self._memory = MemorySample(total, available)
+        self._used = used
+
+    def node_memory(self):
+        return self._memory
+
+    async def memory_by_pod(self):
+        return self._used
+
+
+async def test_no_pod_is_evicted_for_a_shortage_that_the_kernel_has_ended():
+    box = Box([pod("a")], limits=Limits(4 * GIB, 3 * GIB, a=GIB))
+    assert await box.check([stats("a", GIB)], memory=0) == []
+
+
+async def test_a_pod_that_has_grown_since_the_sample_is_the_one_that_goes():
+    box = Box([pod("steady"), pod("hog")], limits=Limits(4 * GIB, 0, steady=GIB // 2, hog=3 * GIB))
+    assert await box.check([stats("steady", GIB // 2)]) == ["hog"]
+
+
+@pytest.mark.parametrize(("available_mib", "expected"), [(50, []), (49, ["a"])])
+async def test_in_a_small_cgroup_the_threshold_is_an_eighth_of_it(available_mib, expected):
+    box = Box([pod("a")], limits=Limits(400 << 20, available_mib << 20, a=200 << 20))
+    assert await box.check([]) == expected
+
+
 async def test_an_eviction_is_counted_under_the_kubelets_name():
     box = Box([pod("large")])
     before = REGISTRY.get_sample_value("kubelet_evictions", {"eviction_signal": "memory.available"})
@@ -97,21 +142,21 @@ async def test_an_eviction_is_counted_under_the_kubelets_name():
 
 async def test_a_soft_threshold_evicts_gracefully_after_its_grace_period():
     box, short = Box([pod("a")]), {"memory": GIB * 3 // 2}
-    assert await box.check([stats("a")], **short) == []
+    assert await box.check([stats("a", GIB)], **short) == []
     assert box.manager.pressure.conditions(box.clock.monotonic())["MemoryPressure"]
     await box.clock.advance(80)
-    assert await box.check([stats("a")], **short) == []
-    await box.check([stats("a")])
+    assert await box.check([stats("a", GIB)], **short) == []
+    await box.check([stats("a", GIB)])
     await box.clock.advance(20)
-    assert await box.check([stats("a")], **short) == [], "there was enough in between: the time begins anew"
+    assert await box.check([stats("a", GIB)], **short) == [], "there was enough in between: the time begins anew"
     await box.clock.advance(90)
-    assert await box.check([stats("a")], **short) == ["a"]
+    assert await box.check([stats("a", GIB)], **short) == ["a"]
     assert box.graces == [20]
 
 
 async def test_a_hard_threshold_leaves_no_time():
     box = Box([pod("a")])
-    assert await box.check([stats("a")], memory=GIB // 2) == ["a"]
+    assert await box.check([stats("a", GIB)], memory=GIB // 2) == ["a"]
     assert box.graces == [0]
     assert box.conditions == ["DisruptionTarget"]
 

@@ -6,11 +6,11 @@ import pytest
 
 from tests.support.agent import make_pod
 from windlass.apis.resources import PODS
-from windlass.plugin.interfaces.runtime import Mount, RuntimeDriver
+from windlass.plugin.interfaces.runtime import ContainerResources, Mount, RuntimeDriver
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, Restriction, RuntimeFeatures
 from windlass.plugin.introspection import methods_of
 from windlass_hostagent.node.status import resource_status
-from windlass_hostagent.pods.config.resources import container_resources, pod_resources
+from windlass_hostagent.pods.config.resources import above_servers, container_resources, pod_resources
 from windlass_hostagent.pods.steps import containers, host_ids
 from windlass_kinds.rules.downward_values import resource_value
 from windlass_runtime.cri import messages
@@ -136,3 +136,10 @@ def test_a_pod_keeps_its_ids_and_no_other_gets_them(tmp_path, monkeypatch):
         host_ids.reserve(tmp_path, "c", [subuid])
     host_ids.release(tmp_path, "a")
     assert host_ids.reserve(tmp_path, "c", [subuid]) == first
+
+
+@pytest.mark.parametrize(
+    ("own", "agent", "expected"), [(-997, -999, -499), (-997, 0, 500), (900, 0, 900), (-997, 800, 1000), (3, None, 3)]
+)
+def test_the_kernel_takes_any_container_before_a_server(own, agent, expected):
+    assert above_servers(ContainerResources(oom_score_adj=own), agent).oom_score_adj == expected

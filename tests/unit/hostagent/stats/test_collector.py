@@ -63,7 +63,7 @@ class Node:
         now = self.clock.monotonic()
         cpu = int(max(0, now - self.busy_since) * 1e9)
         return [
-            ContainerStats(uid, "main", {LABEL_UID: uid}, now, cpu, size, size, rootfs_bytes=size)
+            ContainerStats(uid, "main", {LABEL_UID: uid}, now, cpu, size << 20, size << 20, rootfs_bytes=size)
             for uid, size in (("small", 10), ("large", 1000))
         ]
 

@@ -23,7 +23,7 @@ LAYOUTS = {
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize(
     ("started_at", "limits", "expected"),
-    [(float("inf"), {"memory": "1Gi"}, [1, 1, 2]), (0, {"memory": "1Gi"}, [0, 0, 1]), (float("inf"), {}, [0, 0, 0])],
+    [(float("inf"), {"memory": "1Gi"}, [1, 1, 2]), (0, {"memory": "1Gi"}, [0, 0, 1]), (float("inf"), {}, [1, 1, 2])],
     ids=["new", "older than the agent", "no limit"],
 )
 def test_each_rise_of_the_counter_is_reported(tmp_path, layout, started_at, limits, expected):
@@ -42,6 +42,7 @@ def test_each_rise_of_the_counter_is_reported(tmp_path, layout, started_at, limi
     kills = MemoryKills(context, lambda: [pod], CounterReader(tmp_path, tmp_path / "proc"))
     for count in (1, 1, 3):
         (tmp_path / counter).write_text(text.format(count))
+        (tmp_path / "proc/vmstat").write_text(f"oom_kill {count}\n")
         asyncio.run(kills.poll())
         totals.append(len(events))
     assert totals == expected

@@ -23,6 +23,7 @@ OOM_SECONDS = 600.0
 WORK_SECONDS = 10.0
 """A container that exits with 0 after this long may be a worker that relies on its restart."""
 MORE_MEMORY = "Raise `resources.limits.memory`, or make the program use less."
+NODE_MEMORY = "Set `resources.requests.memory` to what it needs."
 MIN_MEMORY_BYTES = 2**20
 KILLED_CODES = (0, 137, 143)
 """The exit codes of a container that was stopped."""
@@ -68,19 +69,40 @@ async def killed_processes(container: Container, cluster: ClusterReader) -> list
     started = container.state("running").get("startedAt", "")
     events = []
     with cluster.optional():
-        events = await cluster.warnings(container.pod, "ProcessOOMKilled") if started and container.memory_limit else []
+        events = await cluster.warnings(container.pod, "ProcessOOMKilled") if started else []
     event = next(filter(container.is_subject_of, events), None)
     if event is None or time_of(event) < started or cluster.seconds_since(time_of(event)) > OOM_SECONDS:
         return []
     limit = container.memory_limit
     log = await cluster.glance(container.pod, container.name)
-    cause = f"{container.title} runs, but the kernel kills processes in it for lack of memory. Its limit is {limit}."
+    scope = f"Its limit is {limit}." if limit else "It has no limit, and its node ran out."
+    cause = f"{container.title} runs, but the kernel kills processes in it for lack of memory. {scope}"
     evidence = [
         f"pod {container.pod['metadata']['name']}: last reported {duration(cluster.seconds_since(time_of(event)))} ago"
     ]
     severity: Severity = "error" if event.get("count", 1) > 1 else "warning"
-    problem = Problem("OutOfMemory", cause, MORE_MEMORY, evidence, severity=severity, grace_seconds=None)
+    problem = Problem(
+        "OutOfMemory", cause, MORE_MEMORY if limit else NODE_MEMORY, evidence, severity=severity, grace_seconds=None
+    )
     return [(await explanation.without_log(container, cluster, log=complaints(log)[-1:])).added_to(problem)]
+
+
+async def process_limit(pod: Obj, cluster: ClusterReader) -> list[Problem]:
+    """Report a pod that has recently been unable to start a process or a thread."""
+    events = []
+    with cluster.optional():
+        events = await cluster.warnings(pod, "ProcessLimitReached")
+    if (
+        not events
+        or cluster.seconds_since(time_of(events[0])) > OOM_SECONDS
+        or pod["status"].get("phase") == "Succeeded"
+    ):
+        return []
+    cause = "It has reached its node's limit on the processes and threads of one pod."
+    fix = "Find what keeps starting them. If it needs so many, raise `pod_max_pids` under `[hostagent]` on the node."
+    evidence = [f"pod {pod['metadata']['name']}: {events[0].get('message', '')}"]
+    severity: Severity = "error" if events[0].get("count", 1) > 1 else "warning"
+    return [Problem("TooManyProcesses", cause, fix, evidence, severity=severity, grace_seconds=None)]
 
 
 async def finished_server(container: Container, cluster: ClusterReader) -> list[Problem]:
@@ -212,7 +234,7 @@ def _out_of_memory(container: Container, evidence: list[str]) -> Problem:
         return Problem("OutOfMemory", cause, fix, evidence)
     if not limit:
         cause = f"{container.title} was killed because its node ran out of memory."
-        return Problem("OutOfMemory", cause, "Set `resources.requests.memory` to what it needs.", evidence)
+        return Problem("OutOfMemory", cause, NODE_MEMORY, evidence)
     cause = f"{container.title} was killed because it exceeded its memory limit of {limit}."
     if container.last_exit.get("exitCode", 137) != 128 + signal.SIGKILL:
         cause = f"{container.title} exited after one of its processes was killed at its memory limit of {limit}."

@@ -35,6 +35,22 @@ def test_a_killed_worker_is_reported_for_a_while_though_the_pod_is_ready(case, m
     assert case.watch(10, step=10) == []
 
 
+def test_a_killed_worker_is_reported_without_a_limit_too(case):
+    case.apply(workload("Pod"))
+    report(case, "ProcessOOMKilled", "killed")
+    (problem,) = case.diagnose()["problems"]
+    assert problem["cause"].endswith("It has no limit, and its node ran out.")
+
+
+def test_a_pod_at_its_limit_on_processes_is_reported_for_a_while(case, monkeypatch):
+    case.apply(workload("Pod"))
+    report(case, "ProcessLimitReached", "its limit of 250")
+    (problem,) = case.diagnose()["problems"]
+    assert (problem["reason"], problem["evidence"]) == ("TooManyProcesses", ["pod web: its limit of 250"])
+    monkeypatch.setattr(exits, "OOM_SECONDS", 5)
+    assert case.watch(10, step=10) == []
+
+
 def test_a_probe_is_shown_with_its_response_and_the_error_that_it_causes(case):
     hollow = {"fail-readiness-probe": "HTTP probe failed with statuscode: 500"}
     options = {"readinessProbe": {"httpGet": {"port": 80}}, "envFrom": [{"secretRef": {"name": "login"}}]}

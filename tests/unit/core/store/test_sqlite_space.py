@@ -7,7 +7,7 @@ from contextlib import closing
 import orjson
 import pytest
 
-from windlass.errors import CompactedError, KeyExistsError, StoreFullError
+from windlass.errors import CompactedError, KeyExistsError, StoreFullError, StoreUnavailableError
 from windlass.store import memory, sequences
 from windlass.store.encryption import Cipher
 from windlass.store.interface import Change
@@ -182,6 +182,24 @@ def test_opening_a_database_in_use_leaves_its_log_alone(writing, path, monkeypat
     with closing(open_database(path, verify=True)) as connection:
         assert database.read_one(connection, "a")
     assert path.with_name("state.db-wal").read_bytes() == before
+
+
+def test_a_database_is_not_opened_with_a_sparse_index(path, monkeypatch):
+    """Mapping it would kill the process."""
+    monkeypatch.setattr("windlass.store.sqlite.spare_files.NEARLY_FULL_BYTES", 1 << 62)
+    monkeypatch.setattr(os, "pwrite", lambda *_: KB)
+    with pytest.raises(StoreUnavailableError, match="No space left"):
+        open_database(path, verify=False)
+
+
+def test_a_failure_for_another_reason_than_space_is_not_retried(writing, path):
+    with closing(sqlite3.connect(path)) as connection:
+        connection.execute(
+            "CREATE TRIGGER fail BEFORE INSERT ON objects WHEN new.key = 'bad' BEGIN SELECT RAISE(ABORT, 'failed'); END"
+        )
+    outcomes = writing.run([Operation("good", b"{}"), Operation("bad", b"{}")])
+    assert outcomes == [writing.failure] * 2
+    assert query(path, "SELECT count(*) FROM objects") == 0
 
 
 def test_a_replaced_database_leaves_no_old_log(path):

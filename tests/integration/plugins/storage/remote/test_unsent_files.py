@@ -84,6 +84,20 @@ def test_new_file_that_does_not_fit_leaves_nothing_on_the_server(kind, tmp_path)
         assert volume.files() == {"small": LARGE}
 
 
+def test_file_that_does_not_fit_on_the_node_leaves_its_floor_free(volume):
+    mount = Mount(volume, "node1")
+    mount.directory.mkdir()
+    mounts.mount_tmpfs(str(mount.directory), size_bytes=20 << 20, mode=0o700, group=None)
+    mount.start()
+    RemoteDriver(mount.directory, "node1").keep_free(15 << 20, 0)
+    with (mount / "dump").open("wb", buffering=0) as file:
+        with pytest.raises(OSError, match="No space"):
+            file.writelines([LARGE] * 200)
+        assert 15 << 20 < shutil.disk_usage(mount.directory).free < 16 << 20
+    (mount / "small").write_bytes(LARGE)
+    assert volume.files()["small"] == LARGE
+
+
 def test_command_gets_the_error_of_its_redirection(volume):
     mount = volume.mount()
     volume.fill()

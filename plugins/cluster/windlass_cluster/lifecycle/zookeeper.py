@@ -14,8 +14,6 @@ from windlass.cli.local.ready import NotReadyError, wait_until
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError, StoreUnavailableError
 from windlass.store.backup.local_files import restore_command
-from windlass.store.managed import MANAGED
-from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper import jvm
@@ -72,7 +70,8 @@ def start_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -
     check_member(cluster, data_dir)
     member_dir = MemberDir(data_dir)
     address = member_address(cluster)
-    if not member_dir.exists:
+    is_new = not member_dir.exists
+    if is_new:
         _create_ensemble(member_dir, cluster.node_name, address)
     elif _has_moved(cluster, member_dir.member):
         stop_member(processes)
@@ -83,7 +82,7 @@ def start_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -
     try:
         _wait_until_serving(member_dir, processes)
     except NotReadyError as error:
-        if member_dir.peers or not StoreMarker(data_dir.root, MANAGED).is_set:
+        if is_new or member_dir.peers:
             raise
         advice = f"If ZooKeeper's files are damaged, restore a backup with `{restore_command(data_dir.root)}`"
         raise NotReadyError(f"{error}\n{advice}") from error

@@ -21,9 +21,10 @@ def is_unfetched(job: Obj) -> bool:
     if names.FETCHED in annotations:
         return False
     # Version 0.4.0 marks a fetch only by shortening the time.
-    is_old_and_unfetched = names.OUTPUT in annotations and job["spec"].get("ttlSecondsAfterFinished") != DAY_SECONDS
+    is_shortened = job["spec"].get("ttlSecondsAfterFinished") == DAY_SECONDS and names.KEEP not in annotations
+    has_output = names.OUTPUT in annotations and not is_shortened
     has_directory = names.DIRECTORY in annotations and names.NO_LAUNCHER not in annotations
-    return has_directory or is_old_and_unfetched
+    return has_directory or has_output
 
 
 def set_period(job: Obj, keep_seconds: int) -> None:

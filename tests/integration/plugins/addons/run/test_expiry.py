@@ -99,6 +99,11 @@ def test_a_run_is_deleted_unfetched_only_by_force(lab, home):
     assert not Record(job).is_stored()
 
 
+def test_a_chosen_day_is_not_taken_for_a_fetch():
+    assert retention.is_unfetched(job_of("n", "r", keep=DAY))
+    assert not retention.is_unfetched(job_of("n", "r", ttl=DAY))
+
+
 def test_an_unfinished_run_is_deleted_only_by_force(lab):
     lab.cluster.apply(job_of(lab.namespace, "waits", output="", node_selector={"no": "node"}))
     assert "has not finished" in runs(lab, "delete waits").stderr

@@ -230,3 +230,19 @@ async def test_a_command_halts_the_pods_for_as_long_as_it_is_connected(machine, 
     assert await running(machine) == ["main"]
     server.cancel()
     await asyncio.wait([server])
+
+
+async def test_a_grace_of_0_kills_without_hooks(machine, pod, tmp_path):
+    journal = await create(machine, pod(containers=[container("main", command("save"))]))
+    await machine.node.crash()
+    await finish(machine, UnattendedNode(machine.runtime, tmp_path, machine.node.clock, print).stop_pods(0), 0)
+    assert (journal.of("exec"), [name for name, _ in journal.of("stop")]) == ([], ["main 0"])
+
+
+async def test_a_plain_pod_is_not_disturbed_by_a_halt_that_never_reached_it(machine, pod, tmp_path):
+    await create(machine, pod())
+    with halt_of(machine).holding():
+        assert await machine.node.manager.halt("deleted-meanwhile", math.inf) == []
+    await machine.node.advance(1)
+    assert (machine.starts, await running(machine)) == (["main"], ["main"])
+    assert list(tmp_path.rglob("*.json*")) == []

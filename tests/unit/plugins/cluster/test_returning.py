@@ -100,7 +100,10 @@ def test_an_interrupted_return_is_finished_by_the_next_join(data_dir, joining, m
         interrupted.setattr(returning, "delete_keys", lambda *_: None)
         return_as_worker(joining, data_dir)
     assert returning.has_lost_its_role(joining, Cluster.load(data_dir), data_dir)
+    backups = data_dir.root / "store-backups"
+    backups.mkdir()
     return_as_worker(joining, data_dir)
+    assert not backups.exists()
     assert not returning.has_lost_its_role(joining, Cluster.load(data_dir), data_dir)
     assert (MemberDir(data_dir).directory.exists(), volume.exists()) == (False, True)
 

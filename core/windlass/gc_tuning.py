@@ -52,8 +52,8 @@ REST_FACTOR = 10
 M_ARENA_MAX = -8
 """The `mallopt` parameter for the number of heaps, from glibc's malloc.h."""
 M_MMAP_THRESHOLD = -3
-TLS_BUFFER_BYTES = 256 * 1024
-"""What uvloop allocates for each TLS connection, and seldom uses."""
+LARGE_BLOCK_BYTES = 64 * 1024
+"""Includes the pieces of large responses, and the 256 KiB that uvloop allocates for each TLS connection."""
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""
@@ -158,7 +158,7 @@ def map_large_blocks() -> None:
     glibc soon takes such blocks from its heap instead, where a connection's buffer gets pages that are already dirty.
     It costs a few system calls for each read from a TLS connection.
     """
-    _set_malloc_option(M_MMAP_THRESHOLD, TLS_BUFFER_BYTES)
+    _set_malloc_option(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES)
 
 
 def _set_malloc_option(option: int, value: int) -> None:

@@ -2,6 +2,10 @@
 
 import pytest
 
+from windlass.apimachinery.report import Report
+from windlass.apimachinery.structural.structure import EMBEDDED, compile_structure, fit
+from windlass.errors import TooLargeError
+
 TOO_LARGE = "the defaults of its schema add more than 1572864 bytes"
 TEXT = {"type": "string", "default": "x" * 10_000}
 WITH_TEXT = {"type": "object", "properties": {"text": TEXT}}
@@ -70,3 +74,12 @@ async def test_built_in_defaults_are_limited(api, containers):
 async def test_the_defaults_of_nested_lists_count_once(api):
     pod = {"metadata": {"name": "web"}, "spec": {"containers": [{"ports": [{}] * 100}] * 300}}
     assert (await api.call("POST", "/api/v1/namespaces/default/pods", pod)).status == 422
+
+
+def test_only_the_missing_metadata_of_an_embedded_object_counts():
+    metadata = {"type": "object", "properties": {"generateName": TEXT}}
+    structure = compile_structure(list_of({"type": "object", EMBEDDED: True, "properties": {"metadata": metadata}}))
+    named = [{"metadata": {"generateName": "a"}}] * 160
+    assert fit(structure, named, Report(""), None) == named
+    with pytest.raises(TooLargeError, match=TOO_LARGE):
+        fit(structure, [{"metadata": {}}] * 160, Report(""), None)

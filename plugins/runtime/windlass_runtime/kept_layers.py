@@ -22,16 +22,18 @@ from pathlib import Path
 
 from windlass import RuntimeDriverError
 from windlass.aio import shielded
+from windlass.logs import get_logger
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.files import make_directories, sync_directory, write_atomically
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import KeptLayer
-from windlass_runtime.process.files import read_json
 from windlass_runtime.usage import tree_bytes
 
 DIRECTORY = "kept-layers"
 OUTSIDE = "windlass-kept-layers"
 GRACE_LABEL = "io.kubernetes.pod.terminationGracePeriod"
+COPY_SECONDS = 3600.0
+log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,8 +188,14 @@ def _failing_to(action: str) -> Iterator[None]:
 
 
 def _read_records(directory: Path, suffix: str) -> list[_Record]:
-    stored = filter(None, map(read_json, sorted(directory.glob(f"*.{suffix}"))))
-    return [_Record(found["name"], found["container_id"], found["labels"], found["outside"]) for found in stored]
+    records = []
+    for path in sorted(directory.glob(f"*.{suffix}")):
+        try:
+            found = json.loads(path.read_bytes())
+            records.append(_Record(found["name"], found["container_id"], found["labels"], found["outside"]))
+        except (ValueError, TypeError, KeyError) as error:  # its files stay, and other layers must still work
+            log.warning("kept_layer_record_damaged", path=str(path), error=repr(error))
+    return records
 
 
 def _places(directory: Path, record: _Record) -> tuple[Path, Path]:
@@ -230,7 +238,10 @@ def _move_in(parked: Path, upper: Path) -> None:
 def _copy_in(parked: Path, upper: Path) -> None:
     """Copy a layer whose directory has moved to another disk, or into the XFS quota of a container."""
     for command in (["cp", "-a", str(parked), str(upper)], ["sync", "-f", str(upper)]):
-        done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=COPY_SECONDS, check=False)  # noqa: S603
+        except subprocess.TimeoutExpired as error:
+            raise OSError(str(error)) from error
         if done.returncode:
             raise OSError(done.stderr.strip())
     copied = _as_copied(parked)

@@ -136,4 +136,5 @@ nav:
           - decisions/0028-single-process.md
           - decisions/0029-docker-sandboxes.md
           - decisions/0030-light-transport.md
+          - decisions/0031-kept-layers.md
       - reference/limits.md

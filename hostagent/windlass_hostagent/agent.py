@@ -27,6 +27,7 @@ from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyDriver
 from windlass.plugin.interfaces.pulls import ImageProvider
 from windlass.plugin.interfaces.runtime import CpuWeighting, HostChecking, RuntimeDriver, RuntimeStatus
+from windlass.plugin.interfaces.runtime_features import LayerKeeping
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeProvisioner
 from windlass.plugin.node_workers import NodeWorker
 from windlass.serving.listener import bind
@@ -59,6 +60,7 @@ from windlass_hostagent.pausing.pauses import resume_from_journal
 from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.context import AgentContext, NodeCapacity
 from windlass_hostagent.pods.imported_images import ImportedImages, ImportParts
+from windlass_hostagent.pods.kept_files.keeper import LayerKeeper
 from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.options import PodOptions
@@ -374,6 +376,7 @@ class HostAgent:
             self.maintenance.start(group)
             self._start_cpu_weights(group, informer)
             self._start_presence(group, informer)
+            self._start_layer_keeper(group)
             if self.settings.maintenance.static_pods is not None:
                 await self._start_static_pods(group, self.settings.maintenance.static_pods)
             group.create_task(mirrors.run(), name="mirrors")
@@ -410,6 +413,12 @@ class HostAgent:
             weights = CpuWeights(self.context, self._runtime, self.pods.pods)
             pods.on_event(weights.on_event)
             group.create_task(weights.run(self.pods.adopted), name="cpu-weights")
+
+    def _start_layer_keeper(self, group: asyncio.TaskGroup) -> None:
+        runtime = default_runtime(self.context.runtime)
+        if isinstance(runtime, LayerKeeping):
+            self.context.layers = LayerKeeper(self.context, runtime, self.pods.pods)
+            group.create_task(self.context.layers.run(self.pods.adopted), name="kept-layers")
 
     def _start_presence(self, group: asyncio.TaskGroup, pods: Informer) -> None:
         context = self.context

@@ -35,6 +35,7 @@ NAMES = (
 """The failpoints of every pod, in the order in which it passes them."""
 RESIZE_NAMES = ("agent.after_allocate_resize", "agent.after_resize_container")
 PAUSE_NAME = "agent.during_pause"
+LAYER_NAME = "agent.after_keep_layer"
 
 _armed: dict[str, tuple[str, int]] = {}
 _hits: dict[str, int] = {}
@@ -50,7 +51,11 @@ def arm(text: str) -> None:
     for part in filter(None, text.split(",")):
         name, _, action = part.partition("=")
         action, _, count = action.partition("@")
-        if name not in (*NAMES, *RESIZE_NAMES, PAUSE_NAME) or action not in ACTIONS or not (count or "1").isdigit():
+        if (
+            name not in (*NAMES, *RESIZE_NAMES, PAUSE_NAME, LAYER_NAME)
+            or action not in ACTIONS
+            or not (count or "1").isdigit()
+        ):
             raise ConfigError(f"{VARIABLE}: invalid failpoint {part!r}")
         _armed[name] = (action, int(count or 1))
 

@@ -7,6 +7,7 @@ from typing import Any
 from windlass import Obj, RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, RuntimeDriver
+from windlass.plugin.interfaces.runtime_features import LayerKeeping
 from windlass_hostagent.eviction.image_gc import ImageGarbageCollector
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pod_fields import is_terminal
@@ -75,6 +76,13 @@ class DiskReclaimer:
             log.info("ended_containers_removed", containers=removed)
             return True
         return await self._images.collect(wanted) > 0
+
+    async def remove_kept_layers(self, names: Sequence[str]) -> None:
+        """Delete the layers of an evicted pod, which its replacement would get. Raises RuntimeDriverError."""
+        if isinstance(self._runtime, LayerKeeping):
+            for name in names:
+                await self._runtime.remove_kept_layer(name)
+                log.warning("kept_layer_removed", layer=name, why="it has filled the disk")
 
     async def _remove(self, container_id: str) -> bool:
         try:

@@ -17,6 +17,7 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.features import declared_features
 from windlass_hostagent.pods.status.conditions import condition, merge
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_kinds.objects.kept_files import KEPT_FILES_FEATURE
 
 CHECK_SECONDS = 10.0
 """This, `REPORT_SECONDS` and `MAX_IMAGES` are the kubelet's defaults."""
@@ -82,6 +83,8 @@ def resource_status(context: AgentContext) -> Obj:
     """Build the resources, which change with the node's devices, and the features, which change with its runtime."""
     resources = {"capacity": context.capacity.resources(), "allocatable": dict(context.allocatable)}
     declared = declared_features(context.runtime, is_simulated=context.runtime_name == SIMULATED)
+    if context.features.of().kept_layers:
+        declared = sorted([*declared, KEPT_FILES_FEATURE])
     return resources | context.features.node_status() | {"declaredFeatures": declared}
 
 

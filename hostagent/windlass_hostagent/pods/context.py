@@ -29,6 +29,7 @@ from windlass_hostagent.pods.watching.watchers import ContainerWatchers
 
 if TYPE_CHECKING:
     from windlass.client import Client, EventRecorder, Informer
+    from windlass_hostagent.pods.kept_files.keeper import LayerKeeper
     from windlass_hostagent.pods.volumes.manager import VolumeManager
     from windlass_hostagent.policies.enforcer import PolicyEnforcer
 
@@ -165,6 +166,7 @@ class AgentContext:
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
     neighbours: dict[str, frozenset[tuple[str, str]]] = field(default_factory=dict)
     presence: PresenceSyncing | None = None
+    layers: "LayerKeeper | None" = None
     held: HeldContainers = field(default_factory=HeldContainers)
     pauses: Pauses = field(default_factory=Pauses)
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)

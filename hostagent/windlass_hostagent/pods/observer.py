@@ -72,6 +72,8 @@ class Observer:
         containers = await resolve_unknown(self._context.runtime, containers)
         self._context.watchers.observe(pod, containers)
         self._sync_log_files(pod, containers)
+        if self._context.layers is not None:
+            await self._context.layers.note(pod, containers)
         present = {c.id for c in containers}
         unusable.update(c.sandbox_id for c in containers if not has_started(c))
         containers = self._history.complete(containers, sandboxes)

@@ -69,6 +69,11 @@ TO_DEFAULT = (
     "named_volume_users",
     "sync_presence",
     "presence_changes",
+    "keep_layer",
+    "label_kept_layer",
+    "list_kept_layers",
+    "kept_layer_bytes",
+    "remove_kept_layer",
 )
 
 

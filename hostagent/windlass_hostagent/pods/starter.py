@@ -112,6 +112,8 @@ class Starter:
                 await check_start(context, pod, start.spec)
             container_id = start.existing_id or await create_container(context, pod, start, sandbox_id, ips)
             context.starts.note_progress(pod)
+            if context.layers is not None:
+                await context.layers.before_start(pod, name, container_id, sandbox_id)
             if context.presence is not None:
                 await context.presence.before_start(pod)
             async with context.held.until_attached(pod, name, container_id, context.clock):

@@ -95,7 +95,7 @@ class PodWorker:
         self._history.add_reported(pod)
         self._observer = Observer(context, probes, self._history, sandboxes)
         self._observed = PodObservation(sandboxes=sandboxes)
-        self._terminator = Terminator(context)
+        self._terminator = Terminator(context, context.layers.until_awaited if context.layers else None)
         self._starter = Starter(context, self._history, self._terminator)
         self._resizer = Resizer(context, pod, self._request_sync)
         self._generation: int = pod["metadata"].get("generation", 0)

@@ -44,7 +44,7 @@ def test_a_service_keeps_its_files_and_can_be_entered(cluster, namespace, tmp_pa
     compose("stop")
     compose("cp", "web:/site/page", str(tmp_path))
     lost = cluster.windlass(*project, "cp", str(tmp_path / "page"), "web:/dev/shm", check=False)
-    assert (lost.returncode, "keeps only the files in volumes" in lost.stderr) == (1, True)
+    assert (lost.returncode, "only its volumes can be written" in lost.stderr) == (1, True)
     compose("cp", str(tmp_path / "page"), "web:/tmp")
     compose("start")
     assert compose("exec", "web", "cat", "/tmp/page") == "applied"

@@ -17,9 +17,6 @@ Limits:
     takeover/down-with-volumes: {3: exit 1, 4: "$PROJECT_data\nexit 0"}
   Containers of Compose that still run:
     takeover/still-running: {2: exit 1, 3: "app:start old"}
-  Files outside volumes:
-    commands/up-after-stop: {3: "app:start\napp:stop\napp:start"}
-    restart/files-after-crash: {3: "app:start\napp:exit 1\napp:start\nexit 0"}
   A failed pull of an image that can be built:
     tags/pulled-although-buildable: {1: exit 0}
   Scaling a service that writes:

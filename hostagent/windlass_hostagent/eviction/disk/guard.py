@@ -144,11 +144,14 @@ class DiskGuard:
         if not writers:
             return
         pod = writers[0] if len(writers) == 1 else await self._parts.meter.busiest_writer(writers)
-        explanation = f"{wording.describe(holding, shortage.signal)} {wording.remedy(holding)}"
+        loss = f" {wording.KEPT_FILES_DELETED}" if holding.is_mostly_kept(shortage.signal) else ""
+        explanation = f"{wording.describe(holding, shortage.signal)}{loss} {wording.remedy(holding)}"
         self.holds.add(pod, holding, explanation, {other["metadata"]["uid"] for other in self._pods()})
         self._stopping[pod["metadata"]["uid"]] = holding.key
         message = shortage_message(shortage.resource, shortage.available, shortage.floor) + explanation
         self._evictor.evict_for(shortage, pod, message)
+        if holding.is_mostly_kept(shortage.signal):
+            await self._parts.reclaimer.remove_kept_layers(holding.kept_layers)
 
     async def _measure(self, sample: NodeSample) -> Sequence[Holding]:
         """Measure the holdings, and enter them in the ledgers."""

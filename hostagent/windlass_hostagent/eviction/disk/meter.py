@@ -15,7 +15,8 @@ from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.eviction.disk import processes
-from windlass_hostagent.eviction.disk.holdings import Holding, Kind
+from windlass_hostagent.eviction.disk.holdings import CONTAINER_FILES, Holding, Kind
+from windlass_hostagent.eviction.disk.kept_layers import with_kept_layers
 from windlass_hostagent.eviction.ranking import STORAGE, requested
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_UID
@@ -87,7 +88,9 @@ class DiskMeter:
         """Measure the holdings of the node's pods, and of all its volumes. Raises RuntimeDriverError and OSError."""
         disks = Disks(sample)
         containers = await self._measure_containers(disks)
-        return await asyncio.to_thread(self._measure_files, disks, pods, containers)
+        holdings = await asyncio.to_thread(self._measure_files, disks, pods, containers)
+        signals = [f"{name}.available" for name in await asyncio.to_thread(disks.containing, disks.imagefs.path)]
+        return await with_kept_layers(holdings, self._context.runtime, signals)
 
     async def busiest_writer(self, pods: Sequence[Obj]) -> Obj:
         """Return which of the pods that share a claim has written most, or else the newest."""
@@ -137,7 +140,7 @@ class DiskMeter:
     def _of_pod(self, disks: Disks, pod: Obj, containers: Sequence[DiskUse]) -> Holding:
         folder = self._folder(pod)
         node_files = DiskUse(str(folder), written_bytes(folder))
-        parts = {"its containers' files and logs": disks.amounts([*containers, node_files])}
+        parts = {CONTAINER_FILES: disks.amounts([*containers, node_files])}
         for volume in pod["spec"].get("volumes") or ():
             if volume.get("emptyDir") is not None:
                 for driver in (folder / VOLUMES).glob("*"):

@@ -12,6 +12,7 @@ from windlass_hostagent.eviction.disk.ledger import Gauge
 TAINT = "node.kubernetes.io/disk-pressure"
 LARGE_SHARE = 0.25
 """A holding that is not to blame is named if it has this share of all that is used."""
+KEPT_FILES_DELETED = "Its files outside volumes are deleted."
 RECOVERED = "It has enough free space again, so the condition ends within 5 minutes."
 
 
@@ -44,6 +45,8 @@ def describe(holding: Holding, signal: str) -> str:
 
 def remedy(holding: Holding) -> str:
     """Return the sentence on how to get a holding's space back."""
+    if holding.kept_layers and not holding.writers:
+        return "To fix it, remove the service with `windlass compose rm`, or enlarge the disk."
     if holding.kind is Kind.POD:
         return "To fix it, make the pod write less, give it a volume on another disk, or enlarge the disk."
     if holding.kind is Kind.SPOOL:

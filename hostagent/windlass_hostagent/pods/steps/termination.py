@@ -5,7 +5,7 @@ reverse order. All preStop hooks start at once, as in the kubelet.
 """
 
 import asyncio
-from collections.abc import Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Protocol
 
 from windlass import Obj
@@ -18,6 +18,7 @@ from windlass_hostagent.pausing.pauses import Pauses
 from windlass_hostagent.pods.observation import KILLED
 from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.steps.hooks import HookContext, pre_stop
+from windlass_kinds.objects.kept_files import files_id_of
 
 DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
@@ -63,10 +64,16 @@ class TerminationContext(HookContext, Protocol):
 
 
 class Terminator:
-    """Stops the containers of one pod. Remembers whose preStop has begun, so that no hook runs twice."""
+    """Stops the containers of one pod. Remembers whose preStop has begun, so that no hook runs twice.
 
-    def __init__(self, context: TerminationContext) -> None:
+    A preStop sleep ends early if `until_awaited(pod)` returns.
+    """
+
+    def __init__(
+        self, context: TerminationContext, until_awaited: Callable[[Obj], Coroutine[Any, Any, None]] | None = None
+    ) -> None:
         self._context = context
+        self._until_awaited = until_awaited
         self._hooked: set[str] = set()
         self._failed_hooks: dict[str, str] = {}
         """What became of each hook that did not succeed, by container id."""
@@ -102,12 +109,20 @@ class Terminator:
         if not spec or container.id in self._hooked or deadline.remaining() <= 0:
             return
         self._hooked.add(container.id)
-        hook = asyncio.ensure_future(pre_stop(self._context, pod, spec, container.id, ip))
+        hook = asyncio.ensure_future(self._run_hook(pod, spec, container.id, ip))
         if 0 not in await first(hook, deadline.passed()):
             self._failed_hooks[container.id] = f"did not finish within {deadline.granted:g} s"
         elif not hook.result():
             self._failed_hooks[container.id] = "failed"
         fail_point("agent.after_pre_stop")  # also when the deadline cut the hook short
+
+    async def _run_hook(self, pod: Obj, spec: Obj, container_id: str, ip: str) -> bool:
+        hook = pre_stop(self._context, pod, spec, container_id, ip)
+        sleeps = ((spec.get("lifecycle") or {}).get("preStop") or {}).get("sleep")
+        if self._until_awaited is None or not (sleeps and files_id_of(pod)):
+            return await hook
+        await first(hook, self._until_awaited(pod))
+        return True
 
     async def _call_stop(self, container_id: str, seconds: float) -> None:
         await runtime_call("stop_container", self._context.runtime.stop_container(container_id, seconds))

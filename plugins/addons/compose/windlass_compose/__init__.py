@@ -7,6 +7,7 @@
 3. `translation/` turns the model and the *facts* into plain Kubernetes objects. Support for a key starts there. What
    Kubernetes cannot express is in the annotations of `markers.py`.
 4. The controllers in `rollouts/` add Compose's order of starting, and `guard/` protects the data in Docker.
+   `kept_files/` lets a service keep its files outside volumes.
 
 `commands/` is `windlass compose`, on top of these. Two rules shape all of it: an unchanged service keeps its
 containers, and a record decides where data is, not what a directory contains today (`translation/storage/record.py`).

@@ -7,7 +7,15 @@ from types import MappingProxyType
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, DriverRegistration, HttpContext, NodeContext, Obj, hookimpl
+from windlass import (
+    CommandRegistration,
+    DriverRegistration,
+    HttpContext,
+    NodeContext,
+    Obj,
+    SchedulerPluginRegistration,
+    hookimpl,
+)
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
@@ -74,7 +82,7 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
 
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
-    """Return the controllers for `depends_on`, redeployments and holds on Docker's volumes."""
+    """Return the controllers for `depends_on`, redeployments, holds on Docker's volumes and kept files."""
 
     def build_gates(context: ControllerContext) -> Controller:
         from windlass_compose.rollouts.gates import GateController  # noqa: PLC0415 - only the manager needs it
@@ -96,12 +104,30 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
         return DockerHoldController(context)
 
+    def build_files(context: ControllerContext) -> Controller:
+        from windlass_compose.kept_files.controller import KeptFilesController  # noqa: PLC0415
+
+        return KeptFilesController(context)
+
     return [
         ControllerRegistration("windlass-compose-undo", build_undo),
         ControllerRegistration("windlass-compose-gates", build_gates),
         ControllerRegistration("windlass-compose-readiness", build_readiness),
         ControllerRegistration("windlass-compose-docker-holds", build_holds),
+        ControllerRegistration("windlass-compose-files", build_files),
     ]
+
+
+@hookimpl
+def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
+    """Register the return of a service to the node with its files. Its weight outdoes all other scores."""
+
+    def build(_options: Mapping[str, Any]) -> object:
+        from windlass_compose.kept_files.scheduling import KeptFilesPlacement  # noqa: PLC0415 - it loads NumPy
+
+        return KeptFilesPlacement()
+
+    return [SchedulerPluginRegistration("ComposeFiles", build, weight=100.0)]
 
 
 @hookimpl

@@ -20,6 +20,7 @@ from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.docker_volumes import purge_docker_volumes
 from windlass_cluster.lifecycle.halting import is_stopped_for_shutdown, pods_halted
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
+from windlass_cluster.lifecycle.kept_layers import purge_kept_layers
 from windlass_cluster.lifecycle.members import containers_left, members, remove_members, stop_agent
 from windlass_cluster.lifecycle.sequence import stop_apiserver, stop_keeping_pods, was_started
 from windlass_cluster.lifecycle.workers import purge_workers
@@ -143,6 +144,7 @@ def _purge(cluster: Cluster, data_dir: DataDir) -> None:
     # The generated credentials may also open a tree in the user's own ensemble, from an earlier --store.
     keeps_credentials = not (cluster.has_member or member_dir.exists) or has_used_own_ensemble(data_dir.root)
     purge_docker_volumes(cluster, data_dir)
+    purge_kept_layers(data_dir)
     for note in describe_retained(data_dir):
         click.echo(note)
     purge_data_dir(cluster, data_dir, keep=[data_dir.zookeeper_credentials] if keeps_credentials else [])

@@ -19,7 +19,7 @@ def disarmed():
 def test_every_failpoint_is_somewhere():
     source = Path(windlass_hostagent.__file__).parent
     used = {n for p in source.rglob("*.py") for n in re.findall(r'fail_point\("([^"]+)"\)', p.read_text())}
-    assert used == {*failpoints.NAMES, *failpoints.RESIZE_NAMES, failpoints.PAUSE_NAME}
+    assert used == {*failpoints.NAMES, *failpoints.RESIZE_NAMES, failpoints.PAUSE_NAME, failpoints.LAYER_NAME}
 
 
 def test_off_by_default():

@@ -77,7 +77,7 @@ def _check_kept(target: Target, service: Service, idle: Container, source: str, 
     candidates = (path, posixpath.join(path, posixpath.basename(source.rstrip("/"))))
     if not any(is_in_volume(service, _resolved(target, idle, candidate)) for candidate in candidates):
         raise OSError(
-            f"service {service.name} is not running, and its next container keeps only the files in volumes; "
+            f"service {service.name} is not running, so only its volumes can be written; "
             "start it first, or mount a volume there"
         )
 
@@ -98,10 +98,7 @@ def _download_stopped(
     with idle_copy(target, service, container) as idle:
         is_kept = is_in_volume(service, _resolved(target, idle, path))
         if not is_kept and container.state != "created":
-            raise OSError(
-                f"the container of service {service.name} was removed, with the files outside its volumes; "
-                f"to read those of its image, use `windlass compose run --rm {service.name}`"
-            )
+            raise OSError(f"service {service.name} is stopped, so only its volumes can be read; start it first")
         _download(target, idle, path, destination, follows=follows)
 
 

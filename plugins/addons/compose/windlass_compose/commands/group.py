@@ -24,7 +24,7 @@ COMMANDS = {
     "port": ("listing", "Print the address on which a container's port is published."),
     "ps": ("listing", "List containers."),
     "pull": ("images", "Pull the images of services on their nodes."),
-    "restart": ("lifecycle", "Replace the containers of services, without reading changes of the file."),
+    "restart": ("lifecycle", "Restart services, without reading changes of the file."),
     "rm": ("down", "Remove stopped services."),
     "run": ("run", "Run a command in a new container of a service, and exit with its exit code."),
     "start": ("lifecycle", "Start services that were stopped or have exited, and their dependencies."),

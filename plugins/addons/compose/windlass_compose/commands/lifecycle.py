@@ -130,7 +130,7 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
 @click.pass_obj
 @finishing()
 def restart_command(target: Target, names: Sequence[str], timeout: int | None, *, no_deps: bool) -> None:
-    """Replace the containers of services, without reading changes of the file."""
+    """Restart services, without reading changes of the file."""
     with target.locked(names):
         services = enabled(target, names)
         if names and target.has_files and not no_deps:

@@ -10,7 +10,8 @@ from windlass.client import Client
 from windlass.objects import annotations_of, get_controller_of, labels_of
 from windlass_compose.commands.selection import with_dependencies
 from windlass_compose.commands.target import Target, report
-from windlass_compose.markers import GATE_WAITING, REVISION, RUNS_ONCE, services_of
+from windlass_compose.kept_files.identity import instance_of
+from windlass_compose.markers import GATE_WAITING, INSTANCE, REVISION, RUNS_ONCE, services_of
 from windlass_compose.names import object_name
 from windlass_compose.rollouts.pods import number_of
 from windlass_compose.status import WORKLOADS, Service, written_name
@@ -85,7 +86,12 @@ async def _recreate_job(client: Client, job: Obj, gate: Obj) -> None:
     """Replace a Job with a copy. It keeps the name, which the labels of its ApplySet are bound to."""
     name = job["metadata"]["name"]
     namespace = job["metadata"]["namespace"]
-    changed = {**annotations_of(job), **gate, **dict.fromkeys((GATE_WAITING, STOPPED, EXIT_CODES))}
+    changed = {
+        **annotations_of(job),
+        INSTANCE: instance_of(job),
+        **gate,
+        **dict.fromkeys((GATE_WAITING, STOPPED, EXIT_CODES)),
+    }
     metadata = {
         "name": name,
         "namespace": namespace,

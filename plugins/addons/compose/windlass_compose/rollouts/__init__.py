@@ -6,7 +6,7 @@
    must stop first (`pulls`). Until then it records the reason, which the diagnosis shows. As in Compose, a pod that is
    only restarted or replaced does not wait again.
 3. `readiness` makes a new pod without a health check ready when it listens on the ports of its predecessor.
-4. `holds` makes new connections wait while a service that stops first has no pod that listens.
+4. `holds` makes new connections wait while a service that restarts or stops first has no pod that listens.
 5. `replacements` finds the workloads and pods that a new version must not run beside, and `restarts` distinguishes a
    server that crashes from a task that fails. `gates` carries out both.
 6. `undo` prepares a workload that was rolled back for the next apply.

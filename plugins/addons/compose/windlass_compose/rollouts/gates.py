@@ -5,18 +5,17 @@ from collections import defaultdict
 from contextlib import suppress
 
 from windlass import AlreadyExistsError, ConflictError, ForbiddenError, InvalidError, NotFoundError, Obj
-from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, PODS, REPLICASETS
+from windlass.apis.resources import PODS
 from windlass.client import KeyedLoop
 from windlass.clock import Ages
-from windlass.objects import get_controller_of, labels_of
+from windlass.objects import labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.markers import GATE_OPENED, PULLS_FOR, SERVICE_LABEL
 from windlass_compose.rollouts.dependencies import Observed
 from windlass_compose.rollouts.holds import HoldController
 from windlass_compose.rollouts.plan import plan_gates
 from windlass_compose.rollouts.pods import service_of
-
-RESOURCES = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS, "Pod": PODS}
+from windlass_compose.rollouts.stopping import RESOURCES, delete, stop_pod
 
 
 def namespace_if_ours(obj: Obj) -> list[str]:
@@ -59,9 +58,9 @@ class GateController:
                 await self._holds.prepare(workload)
             await self._annotate(workload, annotations)
         for obj in plan.delete:
-            await self._delete(obj)
+            await delete(self._context.client, obj)
         for pod in plan.stop:
-            await self._stop(pod)
+            await stop_pod(self._context.client, pod)
         return min(plan.again_seconds, default=None)
 
     def _observe(self, namespace: str) -> tuple[Observed, dict[str, Obj]]:
@@ -99,31 +98,4 @@ class GateController:
         with suppress(NotFoundError, ConflictError):
             await self._context.client.patch(
                 RESOURCES[workload["kind"]], metadata["name"], patch, metadata["namespace"]
-            )
-
-    async def _delete(self, obj: Obj) -> None:
-        name = obj["metadata"]["name"]
-        namespace = obj["metadata"]["namespace"]
-        uid = obj["metadata"]["uid"]
-        # An apply may just have made the workload the current one again.
-        version = "" if obj["kind"] == "Pod" else obj["metadata"]["resourceVersion"]
-        with suppress(NotFoundError, ConflictError):
-            await self._context.client.delete(
-                RESOURCES[obj["kind"]],
-                name,
-                namespace,
-                uid=uid,
-                resource_version=version,
-                propagation_policy="Background",
-            )
-
-    async def _stop(self, pod: Obj) -> None:
-        """Stop a pod so that it is not replaced by one of its own revision."""
-        owner = get_controller_of(pod) or {}
-        if owner.get("kind") != "ReplicaSet":
-            await self._delete(pod)
-            return
-        with suppress(NotFoundError):
-            await self._context.client.patch(
-                REPLICASETS, owner["name"], {"spec": {"replicas": 0}}, pod["metadata"]["namespace"]
             )

@@ -1,4 +1,4 @@
-"""Makes new connections wait while a service that stops first is being replaced.
+"""Makes new connections wait while a service restarts, or stops first for an update.
 
 Only the cluster's state shows whether a service without pods is about to return, so this controller labels its Services
 for that time. A hold ends when the new pods listen, and not when they are ready: as in Compose, an unhealthy container

@@ -2,10 +2,12 @@
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of
+from windlass_compose.kept_files.identity import instance_of
 from windlass_compose.markers import (
     ATTEMPT,
     FOLLOWS,
     IMAGE_IDS,
+    INSTANCE,
     PODS_LOST,
     REPLACES,
     REVISION,
@@ -83,6 +85,17 @@ def job_name(draft: Draft, revision: str) -> str:
     last = max(attempts, key=attempts.__getitem__, default=first)
     is_failed = any(has_condition(jobs.get(last, {}), condition) for condition in ("Failed", "FailureTarget"))
     return f"{first}-{attempts[last] + 1}" if is_failed or (attempts and _is_rerun(draft)) else last
+
+
+def inherited_instance(draft: Draft, workload: Obj) -> dict[str, str]:
+    """Return the annotation with which a further run of a Job has the files of the last one."""
+    jobs = [job for job in predecessors(draft, "Job") if revision_of(job) == annotations_of(workload)[REVISION]]
+    if not jobs:
+        return {}
+    same = next((job for job in jobs if job["metadata"]["name"] == workload["metadata"]["name"]), None)
+    if same is not None:
+        return {INSTANCE: instance_of(same)} if INSTANCE in annotations_of(same) else {}
+    return {INSTANCE: instance_of(max(jobs, key=lambda job: job["metadata"].get("creationTimestamp", "")))}
 
 
 def add_attempt(draft: Draft, template: Obj) -> None:

@@ -17,6 +17,7 @@ from windlass_compose.translation.succession import (
     add_attempt,
     completed_job,
     follows,
+    inherited_instance,
     job_name,
     replaced_by,
 )
@@ -74,7 +75,7 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     draft.charge(waits)
     annotations = workload["metadata"]["annotations"]
     annotations |= replaced_by(workload, draft.project.facts.deployed) | follows(draft)
-    annotations |= restart_annotations(draft, workload)
+    annotations |= restart_annotations(draft, workload) | inherited_instance(draft, workload)
     keys = volume_keys(member.source for member in (draft, *draft.guests))
     if keys:
         annotations[VOLUME_KEYS] = " ".join(sorted(keys))

@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.compose import of_kind, translated
 from windlass.testing.clock import FakeClock
-from windlass_compose.markers import GATE_OPENED, HOLD_SECONDS, REVISION, WAIT_SECONDS, WAITING
+from windlass_compose.markers import GATE_OPENED, HOLD_SECONDS, REVISION, WAITING
 from windlass_compose.rollouts.gates import GateController
 from windlass_compose.rollouts.holds import STALL_SECONDS, HoldController
 from windlass_compose.rollouts.plan import Plan
@@ -19,8 +19,8 @@ ALL = {"address", "published", "http"}
 class Rollout:
     """A service whose pod listens on the ports 80 and 9000."""
 
-    def __init__(self, monkeypatch):
-        translation = translated({"services": {"web": WEB | {"volumes": ["data:/data"]}}, "volumes": {"data": {}}})
+    def __init__(self, monkeypatch, volumes=("data:/data",)):
+        translation = translated({"services": {"web": WEB | {"volumes": list(volumes)}}, "volumes": {"data": {}}})
         self.services, self.deployment = of_kind(translation, "Service"), of_kind(translation, "Deployment")["web"]
         self.objects = defaultdict(dict, services=self.services, deployments={"web": self.deployment})
         self.pods, self.clock = self.objects["pods"], FakeClock()
@@ -65,9 +65,14 @@ def rollout(monkeypatch):
     return Rollout(monkeypatch)
 
 
-def test_a_service_that_starts_first_never_waits():
-    services = of_kind(translated({"services": {"web": WEB}}), "Service").values()
-    assert not any(WAIT_SECONDS in service["metadata"].get("annotations", {}) for service in services)
+async def test_a_service_that_starts_first_waits_in_a_restart_and_not_in_an_update(monkeypatch):
+    rollout = Rollout(monkeypatch, volumes=[])
+    rollout.deployment["spec"]["template"]["metadata"]["annotations"][REVISION] = "next"
+    assert await rollout.held() == set()
+    rollout.pod("new", 80, 9000, is_ready=True)
+    assert await rollout.stop() == set()
+    rollout.pod("restarted", state="waiting")
+    assert await rollout.stop("new") == ALL
 
 
 async def test_each_way_waits_until_it_leads_to_the_new_pod(rollout):

@@ -10,9 +10,8 @@ const COLUMNS = ["Service", "State", "URLs", "Ports", "Volumes", ""];
 const VERBS = ["Start", "Restart", "Stop"];
 const EFFECTS = {
   Start: "Its containers start again.",
-  Restart:
-    "Its containers are replaced. Files outside its volumes are lost, and changes of the Compose file are not read.",
-  Stop: "Its containers stay stopped, also after a reboot. Its volumes are kept, but other files are lost.",
+  Restart: "Its containers stop and start again. Changes of the Compose file are not read.",
+  Stop: "Its containers stay stopped, also after a reboot.",
 };
 
 export default function composePage(scope) {

@@ -215,9 +215,9 @@ def add_ingress(draft: Draft) -> list[Port]:
 
 
 def add_waiting(project: Project) -> None:
-    """Let connections wait while a service that stops first is replaced. Call it once all Services exist."""
+    """Let connections wait while a service restarts, or stops first for an update. Call it once all Services exist."""
     for draft in project.drafts.values():
-        if not draft.stops_first or draft.is_one_off:
+        if draft.is_one_off:
             continue
         for manifest in draft.objects:
             if manifest["kind"] == "Service" and _is_proxied(manifest["spec"]):

@@ -229,6 +229,7 @@ class HostAgent:
             volumes=usage,
             workers=settings.workers,
         )
+        self.maintenance.status_of = self.pods.status
         node = RuntimeNode(runtime, clock, self.maintenance.stats.containers, is_simulated=self.is_simulated)
         self.context.watchers.add(settings.workers, node)
         self._registry.register(KubeletMetrics(settings.node_name, self.pods.pods, self.maintenance.stats.volume_usage))
@@ -617,4 +618,5 @@ class HostAgent:
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
         others = *self.settings.volumes.values(), self.context.devices, self.context.listeners
         degraded = await self.context.degraded.collect((*drivers, *others, *self._reporting))
-        return NodeHealth(self.maintenance.pressure(), problems, degraded, await self.maintenance.forecasts())
+        forecasts = await self.maintenance.forecasts()
+        return NodeHealth(self.maintenance.pressure(), problems, degraded, forecasts, self.maintenance.explanations())

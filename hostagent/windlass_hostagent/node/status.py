@@ -52,6 +52,8 @@ class NodeHealth:
     degraded: Sequence[Degradation] = ()
     forecasts: Mapping[str, str] = field(default_factory=dict)
     """The message of each early warning, by condition type. It is empty if all is well."""
+    explanations: Mapping[str, str] = field(default_factory=dict)
+    """What is known about the cause of each pressure, by condition type."""
 
 
 def build_conditions(health: NodeHealth, existing: Sequence[Obj], now: str) -> list[Obj]:
@@ -59,6 +61,8 @@ def build_conditions(health: NodeHealth, existing: Sequence[Obj], now: str) -> l
     entries = []
     for kind, has_pressure in health.pressure.items():
         reason, message = (_PRESSURE if has_pressure else _NO_PRESSURE)[kind]
+        if has_pressure and health.explanations.get(kind):
+            message = f"{message}. {health.explanations[kind]}"
         entries.append((kind, has_pressure, reason, message))
     for degraded in DegradedCondition:
         if states := [state for state in health.degraded if state.condition == degraded]:

@@ -78,12 +78,17 @@ class DiskGuard:
         sample = await self._parts.collector.sample_machine_now()
         found = shortages(sample, self._thresholds)
         self._pressure.note(found, self._clock.monotonic())
+        if found and self.message.endswith(wording.RECOVERED):  # it must not explain a new shortage
+            self.message = ""
         due = self._grace_periods.due(found)
-        if due:
-            sample = await self._reclaim(sample, due)
+        blames = await self._examine(sample, found)  # first, because reclaiming may delete the culprit's files
+        reclaimed = await self._reclaim(sample, due) if due else sample
+        if reclaimed is not sample:
+            sample = reclaimed
             found = shortages(sample, self._thresholds)
+            blames = await self._examine(sample, found)
         if found:
-            await self._relieve(sample, found)
+            await self._relieve(sample, blames)
         else:
             await self._note_enough_space(sample)
         await self._announce_floors(sample)
@@ -114,8 +119,10 @@ class DiskGuard:
         if self._stopping or any(self._ledgers[signal].is_due(gauge) for signal, gauge in gauges.items()):
             await self._measure(sample)
 
-    async def _relieve(self, sample: NodeSample, found: Sequence[Shortage]) -> None:
-        """Explain a shortage, and evict the pod that has caused it."""
+    async def _examine(self, sample: NodeSample, found: Sequence[Shortage]) -> Mapping[Shortage, Blame | None]:
+        """Find out who has caused each shortage, and explain it."""
+        if not found:
+            return {}
         holdings = await self._measure(sample)
         gauges = self._gauges(sample)
         blames = {
@@ -123,7 +130,11 @@ class DiskGuard:
         }
         explained = next((shortage for shortage in found if blames[shortage]), found[0])
         self._explain(sample, explained.signal, blames[explained], holdings)
-        for shortage in self._grace_periods.due(found):
+        return blames
+
+    async def _relieve(self, sample: NodeSample, blames: Mapping[Shortage, Blame | None]) -> None:
+        """Evict the pod that has caused a shortage."""
+        for shortage in self._grace_periods.due(list(blames)):
             blame = blames[shortage]
             if blame and blame.must_stop and not self._evictor.is_waiting():
                 await self._stop_writer(blame.holding, shortage)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from windlass import Obj
 from windlass.objects import int_value
 from windlass_diagnosis.causes import commands, explanation
-from windlass_diagnosis.checks import restart_rules
+from windlass_diagnosis.checks import disks, restart_rules
 from windlass_diagnosis.containers import Container, containers_of
 from windlass_diagnosis.formats import wording_of
 from windlass_diagnosis.logs.key_lines import complaints
@@ -130,7 +130,8 @@ async def explain_failed_pod(pod: Obj, cluster: ClusterReader) -> Problem:
     evidence = [f"pod {pod['metadata']['name']} on node {pod['spec'].get('nodeName')}: {reason}: {message}"]
     if reason == "Evicted":
         fix = "Set requests and limits that cover what the pod uses, or free that resource on the node."
-        return Problem("Evicted", "The node evicted a pod.", fix, evidence)
+        explanation, remedy = disks.split(evidence[0])
+        return Problem("Evicted", "The node evicted a pod.", remedy or fix, [explanation])
     return Problem(
         "PodFailed", f"A pod has failed: {reason or 'no reason given'}.", f"Read {command('describe', pod)}.", evidence
     )

@@ -52,6 +52,8 @@ class LimitKeeper:
         self._proc = proc
         self._confined: dict[str, Confined] = {}
         self._available = 0
+        self._overhead: int | None = None
+        """The least memory that was ever in use outside the pods. A program that takes more must not void a request."""
         self._refreshed_at = float("-inf")
         self._writing = threading.Lock()
         self._has_stopped = False
@@ -116,23 +118,29 @@ class LimitKeeper:
                 current[uid] = confined
         self._confined = current
         if current:
-            self._available = await asyncio.to_thread(self._set_limits, list(current.values()))
+            await asyncio.to_thread(self._set_limits, list(current.values()), are_all=True)
 
-    def _set_limits(self, chosen: Sequence[Confined]) -> int:
-        """Measure these pods and set their limits. Return the node's available memory. Blocks."""
+    def _set_limits(self, chosen: Sequence[Confined], *, are_all: bool = False) -> None:
+        """Measure these pods and set their limits. Blocks."""
         with self._writing:
             for confined in chosen:
                 confined.memory = limits.PodMemory(confined.cgroup.memory_used(), requested(confined.pod, "memory"))
             # Last, or a pod that is growing fast would be given the same memory twice.
             node = chosen[0].cgroup.node_memory(self._proc)
+            if are_all:
+                self._note(node, chosen)
             known = {other.cgroup.path: other.memory for other in (*self._confined.values(), *chosen)}
             margin = self._margin(node)
             has_ceilings = margin and not self._has_stopped
-            ceilings = limits.memory_ceilings(node, margin, known) if has_ceilings else {}
+            ceilings = limits.memory_ceilings(node, margin, known, self._overhead or 0) if has_ceilings else {}
             for confined in chosen:
                 _set_ceiling(confined, ceilings.get(confined.cgroup.path, UNLIMITED))
                 self._limit_processes(confined.cgroup)
-            return node.available
+
+    def _note(self, node: MemorySample, everyone: Sequence[Confined]) -> None:
+        self._available = node.available
+        outside = max(node.working_set - sum(confined.memory.used for confined in everyone), 0)
+        self._overhead = outside if self._overhead is None else min(self._overhead, outside)
 
     def _limit_processes(self, cgroup: PodCgroup) -> None:
         if self._context.options.max_pids is None and cgroup.process_limit() == UNLIMITED:

@@ -23,15 +23,18 @@ def margin_bytes(node: MemorySample, eviction_floor: int) -> int:
     return min(eviction_floor // 2, node.total // SMALL_SHARE)
 
 
-def memory_ceilings(node: MemorySample, margin: int, pods: Mapping[str, PodMemory]) -> dict[str, int]:
+def memory_ceilings(
+    node: MemorySample, margin: int, pods: Mapping[str, PodMemory], overhead: int = 0
+) -> dict[str, int]:
     """Return each pod's ceiling in bytes.
 
     A pod may grow until only the margin is free. It may grow further as long as another pod exceeds its request by
-    more, because that one must go first.
+    more, because that one must go first. `overhead` is what the node always needs besides its pods.
     """
     spare = max(node.available - margin, 0)
-    # A node in a limited cgroup reports the machine's capacity, so it admits requests that it cannot meet.
-    requests = {uid: pod.requested if pod.requested <= node.total - margin else 0 for uid, pod in pods.items()}
+    # The node's capacity ignores the overhead and a cgroup around it, so it admits requests that it can never meet.
+    possible = node.total - margin - overhead
+    requests = {uid: pod.requested if pod.requested <= possible else 0 for uid, pod in pods.items()}
     excesses = {uid: max(pod.used - requests[uid], 0) for uid, pod in pods.items()}
     largest, second, *_ = sorted([*excesses.values(), 0, 0], reverse=True)
     ceilings = {}

@@ -114,6 +114,16 @@ async def test_a_pod_never_gets_more_than_its_own_limit(node):
         assert node.ceiling(pod) == expected
 
 
+@pytest.mark.parametrize(("at_first", "expected"), [(7000, 5000), (4000, 1000)])
+async def test_a_request_counts_if_the_node_has_ever_had_room_for_it(node, at_first, expected):
+    pod = node.add("database", resources={"requests": {"memory": "5000Mi"}})
+    keeper = node.keeper()
+    for available in (at_first, 1050):
+        node.set_available(available)
+        await keeper.tick()
+    assert node.ceiling(pod) == expected
+
+
 async def test_the_options_turn_both_limits_off(node):
     pod = node.add("web")
     await node.keeper("nodefs.available<10%", max_pids=0).tick()

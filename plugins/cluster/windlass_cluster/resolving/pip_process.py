@@ -16,6 +16,7 @@ from urllib.parse import unquote
 from windlass.cli import installing
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
+from windlass.serving import oom
 from windlass_cluster.resolving.environments import Environment, python_version
 
 LAUNCHER = """
@@ -94,16 +95,17 @@ class Pip:
         settings = json.dumps([self._location, environment["markers"] if environment else {}])
         command = [OWN_PYTHON, "-P", "-c", LAUNCHER, settings, action, "--disable-pip-version-check", "--no-input"]
         try:
-            done = subprocess.run(  # noqa: S603 - the user requested it
-                [*command, *self._options, *arguments],
-                env=self._variables | {"PIP_QUIET": "0", "PIP_NO_DEPS": "0"},
-                stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT,
-                text=True,
-                errors="replace",
-                timeout=TIMEOUT_MINUTES * 60,
-                check=False,
-            )
+            with oom.as_command():  # a rollout's helper has the supervisor's protection
+                done = subprocess.run(  # noqa: S603 - the user requested it
+                    [*command, *self._options, *arguments],
+                    env=self._variables | {"PIP_QUIET": "0", "PIP_NO_DEPS": "0"},
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.STDOUT,
+                    text=True,
+                    errors="replace",
+                    timeout=TIMEOUT_MINUTES * 60,
+                    check=False,
+                )
         except subprocess.TimeoutExpired:
             raise PluginError(f"`pip {action}` did not finish in {TIMEOUT_MINUTES} minutes") from None
         if done.returncode:

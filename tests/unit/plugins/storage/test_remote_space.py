@@ -51,6 +51,15 @@ def test_a_write_stops_above_the_floor_and_keeps_what_was_written(mount, disk):
     assert len(mount.server.files["log"]) == 2 * MIB
 
 
+@pytest.mark.parametrize(
+    ("size", "free", "expected"), [(2 * MIB, 18, True), (2 * MIB, 19, False), (MIB // 2, 5, False)]
+)
+def test_a_large_spool_near_the_floor_is_reported(mount, disk, size, free, expected):
+    write(mount, size)
+    disk.f_bavail = free
+    assert mount.uploads.space.is_exhausted() == expected
+
+
 def test_small_files_work_on_a_disk_that_others_have_filled(mount, disk):
     disk.f_bavail = 5
     write(mount, MIB // 2)

@@ -6,6 +6,7 @@ FIXES = {
     "rejects the credentials": "Run `windlass storage add` again, with the current credentials.",
     "without an upload": "Make the program close the file, and leave it unchanged until it is uploaded. "
     "Keep logs and databases in a local or NFS StorageClass.",
+    "free space of the node's disk": "Make the program write smaller files and close them, or enlarge the node's disk.",
     "recreate the pod": "Recreate the pods that have the stale mount.",
     "does not exist or is not a directory": "Mount the volume's disk on the node, or restore its files. "
     "To start empty, delete the claim and its pods.",

@@ -21,6 +21,10 @@ def _is_lacking(wanted: int, free: int, floor: int, capacity: int) -> bool:
     return wanted > 0 and floor > 0 and free - wanted < floor + min(floor, capacity * MARGIN)
 
 
+def _small_bytes(capacity: int) -> float:
+    return min(SMALL_BYTES, capacity * SMALL_SHARE)
+
+
 class Space:
     """The free space for the spool in `directory`, which is `rclone/VOLUME/spool` in the state directory."""
 
@@ -36,10 +40,20 @@ class Space:
         floor_bytes, floor_inodes = self._read_floors()
         lacks_bytes = _is_lacking(new_bytes, disk.f_bavail * disk.f_frsize, floor_bytes, capacity)
         lacks_inodes = _is_lacking(new_inodes, disk.f_favail, floor_inodes, disk.f_files)
-        if lacks_bytes and self._used_bytes() + new_bytes > min(SMALL_BYTES, capacity * SMALL_SHARE):
+        if lacks_bytes and self._used_bytes() + new_bytes > _small_bytes(capacity):
             raise OSError(errno.ENOSPC, "the node's disk has no space for its copy of the file")
         if lacks_inodes and len(os.listdir(self._directory)) + new_inodes > SMALL_INODES:
             raise OSError(errno.ENOSPC, "the node's disk has no inodes for its copy of the file")
+
+    def is_exhausted(self) -> bool:
+        """Return whether the spool is large, and its writes fail or are about to. Raises OSError."""
+        if not os.path.isdir(self._directory):  # an earlier release's mount may have none
+            return False
+        disk = os.statvfs(self._directory)
+        capacity = disk.f_blocks * disk.f_frsize
+        floor_bytes, _ = self._read_floors()
+        is_lacking = _is_lacking(int(capacity * MARGIN), disk.f_bavail * disk.f_frsize, floor_bytes, capacity)
+        return is_lacking and self._used_bytes() > _small_bytes(capacity)
 
     def _read_floors(self) -> tuple[int, int]:
         if time.monotonic() >= self._floors_until:

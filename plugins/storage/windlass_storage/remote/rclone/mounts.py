@@ -12,6 +12,7 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts, trees
 from windlass.plugin.interfaces.unsent_writes import UnsentWrites
 from windlass.plugin.interfaces.volume import VolumeUsage
+from windlass_storage.remote.filesystem.space import Space
 from windlass_storage.remote.filesystem.spool import Record, Spool
 from windlass_storage.remote.programs import detach, in_worker, require
 from windlass_storage.remote.rclone.apparmor import apparmor_advice
@@ -124,12 +125,14 @@ class RcloneService:
         in_worker("publish", staging=staging.path, path="", target=target, group=None, only_on_mismatch=False)
 
     def fault(self, staging: Staging) -> str:
-        """Report a process that must be replaced, and uploads that fail or are overdue."""
+        """Report a process that must be replaced, uploads that fail or are overdue, and a spool that is full."""
         if not self._is_current(staging):
             return "the process of its mount has exited, or has outdated credentials"
         unsent = self.unsent_writes(staging)
         if unsent.error:
             return f"writes wait in the node's cache: {unsent.error}"
+        if Space(self._spool(staging).directory).is_exhausted():
+            return "its open files have taken the free space of the node's disk, so writes fail"
         if not unsent.still_open:
             return ""
         return (

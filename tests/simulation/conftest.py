@@ -1,12 +1,15 @@
-"""The options of `make test-simulation` and `make test-sequences`."""
+"""The options of `make test-simulation`, `make test-sequences` and `make test-accidents`."""
 
 import itertools
+import os
 import random
 
+from tests.support.simulator.accidents.running import SEEDS
 from tests.support.simulator.files.episodes import SEEDS_PER_BATCH
 
 NEW_SEEDS = 10
 NEW_BATCHES = 3
+ACCIDENT_SEEDS = os.environ.get(SEEDS, "")
 
 
 def pytest_addoption(parser):
@@ -30,6 +33,8 @@ def pytest_generate_tests(metafunc):
     start = random.SystemRandom().randrange(1_000_000)
     if "seed" in metafunc.fixturenames:
         metafunc.parametrize("seed", given or range(start, start + NEW_SEEDS))
+    if "accident_seed" in metafunc.fixturenames:
+        metafunc.parametrize("accident_seed", given or parse_seeds(ACCIDENT_SEEDS) or range(start, start + NEW_SEEDS))
     if "batch" in metafunc.fixturenames:
         seeds = given or range(start * SEEDS_PER_BATCH, (start + NEW_BATCHES) * SEEDS_PER_BATCH)
         batches = [list(batch) for _, batch in itertools.groupby(seeds, lambda seed: seed // SEEDS_PER_BATCH)]

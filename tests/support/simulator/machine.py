@@ -19,7 +19,7 @@ from tests.support.waiting import wait_until
 COMMAND_SECONDS = 600
 EXT4_IOC_SHUTDOWN = 0x8004587D
 WITHOUT_FLUSH = struct.pack("I", 2)
-SPARSE_EXT4 = ("-m0", "-N65536", "-Jsize=16", "-Osparse_super2,^resize_inode", "-Elazy_journal_init")
+SPARSE_EXT4 = ("-m0", "-Jsize=16", "-Osparse_super2,^resize_inode", "-Elazy_journal_init")
 """The image takes a few megabytes, and has no blocks that are reserved for root."""
 INIT = """
 image=$1 disk=$2 name=$3 machine_id=$4 boot_id=$5
@@ -60,10 +60,10 @@ class Machine:
         """Return the path at which the test finds a file of the running machine."""
         return Path(f"/proc/{self._unshare.pid}/root{path}")
 
-    def format_disk(self):
+    def format_disk(self, size="32G", inodes=65536):
         self._machine_id = uuid.uuid4().hex
         self.disk.mkdir(exist_ok=True)
-        shell("mkfs.ext4", "-q", *SPARSE_EXT4, self._image, "32G")
+        shell("mkfs.ext4", "-q", *SPARSE_EXT4, f"-N{inodes}", self._image, size)
 
     def power_on(self):
         # Otherwise `mount` would reuse the loop device, with the file system that was shut down.

@@ -16,6 +16,7 @@ from tests.support.waiting import wait_until
 
 ADDRESS = f"{PUBLIC}.2"
 """The test's own address on the simulated internet."""
+DISK_BYTES = 64 << 20
 PROGRAMS = ROOT / "build/simulation/bin"
 """`.ci/setup sequences` installs SeaweedFS and the newest rclone here."""
 
@@ -42,8 +43,8 @@ class Directory:
 
 
 @contextmanager
-def small_disk(path):
-    mounted_share(path)
+def small_disk(path, size_bytes=DISK_BYTES):
+    mounted_share(path, size_bytes)
     try:
         yield path
     finally:
@@ -72,8 +73,8 @@ class WebDav(Directory):
 
 
 @contextmanager
-def webdav(root):
-    with small_disk(root / "served") as served, RcloneServer(served, host=ADDRESS) as server:
+def webdav(root, size_bytes=DISK_BYTES):
+    with small_disk(root / "served", size_bytes) as served, RcloneServer(served, host=ADDRESS) as server:
         yield WebDav(server)
 
 

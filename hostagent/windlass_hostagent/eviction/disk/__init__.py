@@ -4,7 +4,7 @@ The kubelet evicts one pod after another until the shortage ends. That is useles
 the space, and it deletes every emptyDir on the way. So this package first finds out who took the space.
 
 1. `meter.py` measures the *holdings* (`holdings.py`): each pod's own files, each claim and each spool.
-   `kept_layers.py` adds the files that Compose's services keep, which are deleted if they have filled the disk.
+   `kept_layers.py` adds the files that Compose's services keep, which go only if the disk is nearly full.
 2. `ledger.py` compares them with an earlier measurement, and blames the one that has grown most.
 3. `guard.py` frees what costs no pod (`../reclaim.py`), and then evicts the pod that writes to the blamed holding.
    It never deletes a claim's data.

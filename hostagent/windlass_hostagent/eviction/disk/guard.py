@@ -81,6 +81,7 @@ class DiskGuard:
         if found and self.message.endswith(wording.RECOVERED):  # it must not explain a new shortage
             self.message = ""
         due = self._grace_periods.due(found)
+        just_stopped = set(self._stopping.values())
         blames = await self._examine(sample, found)  # first, because reclaiming may delete the culprit's files
         reclaimed = await self._reclaim(sample, due) if due else sample
         if reclaimed is not sample:
@@ -88,7 +89,7 @@ class DiskGuard:
             found = shortages(sample, self._thresholds)
             blames = await self._examine(sample, found)
         if found:
-            await self._relieve(sample, blames)
+            await self._relieve(sample, blames, just_stopped)
         else:
             await self._note_enough_space(sample)
         await self._announce_floors(sample)
@@ -132,12 +133,16 @@ class DiskGuard:
         self._explain(sample, explained.signal, blames[explained], holdings)
         return blames
 
-    async def _relieve(self, sample: NodeSample, blames: Mapping[Shortage, Blame | None]) -> None:
-        """Evict the pod that has caused a shortage."""
+    async def _relieve(
+        self, sample: NodeSample, blames: Mapping[Shortage, Blame | None], just_stopped: set[str]
+    ) -> None:
+        """Evict the pod that has caused a shortage. `just_stopped` has the holdings of the last evictions."""
         for shortage in self._grace_periods.due(list(blames)):
             blame = blames[shortage]
             if blame and blame.must_stop and not self._evictor.is_waiting():
                 await self._stop_writer(blame.holding, shortage)
+            if blame and blame.holding.key in {*just_stopped, *self._stopping.values()}:
+                await self._give_up_layers(blame.holding, shortage.signal, sample)
         if self._parts.reserve is not None and not self._evictor.is_waiting():  # a writer would only take it too
             await asyncio.to_thread(self._parts.reserve.release_if_needed, sample.nodefs)
 
@@ -161,7 +166,10 @@ class DiskGuard:
         self._stopping[pod["metadata"]["uid"]] = holding.key
         message = shortage_message(shortage.resource, shortage.available, shortage.floor) + explanation
         self._evictor.evict_for(shortage, pod, message)
-        if holding.is_mostly_kept(shortage.signal):
+
+    async def _give_up_layers(self, holding: Holding, signal: str, sample: NodeSample) -> None:
+        """Delete the kept layers of a runaway writer. Those of one that was stopped in time may have a database."""
+        if holding.is_mostly_kept(signal) and self._gauges(sample)[signal].is_nearly_full:
             await self._parts.reclaimer.remove_kept_layers(holding.kept_layers)
 
     async def _measure(self, sample: NodeSample) -> Sequence[Holding]:

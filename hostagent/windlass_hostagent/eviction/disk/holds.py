@@ -27,6 +27,7 @@ class _Hold:
     since: float
     seconds: float
     is_lifted: bool = False
+    has_had_space: bool = False
 
 
 def _template_of(pod: Obj) -> tuple[str, str] | None:
@@ -52,12 +53,15 @@ class Holds:
         earlier = self._holds.get(template)
         seconds = min(earlier.seconds * 2, MAX_SECONDS) if earlier else FIRST_SECONDS
         wait = "the shortage has ended" if holding.kind is not Kind.POD else f"{seconds / 60:g} minutes have passed"
+        if holding.kept_layers:
+            wait += " and the shortage has ended"
         message = f"pod {key_of(pod)} has filled the node's disk, and is not replaced until {wait}. {explanation}"
         self._holds[template] = _Hold(holding, message.removesuffix("."), siblings, now, seconds)
 
     def note_enough_space(self) -> None:
         """Lift the holds that wait for the end of a shortage."""
         for hold in self._holds.values():
+            hold.has_had_space = True
             hold.is_lifted = hold.holding.kind is not Kind.POD
 
     def note_sizes(self, holdings: Sequence[Holding]) -> None:
@@ -76,5 +80,7 @@ class Holds:
         hold = self._holds.get(template) if template else None
         if hold is None or hold.is_lifted or pod["metadata"]["uid"] in hold.siblings:
             return ""
+        if hold.holding.kept_layers and not hold.has_had_space:  # the replacement would get them, and go on
+            return hold.message
         is_over = hold.holding.kind is Kind.POD and self._clock.monotonic() - hold.since >= hold.seconds
         return "" if is_over else hold.message

@@ -17,7 +17,7 @@ LEVEL_OF_FREE = 0.2
 """With much free space, the levels are this share of it apart."""
 GROWTH_OF_STEP = 0.25
 NEARLY_FULL = 1 / 3
-"""Below this share of the floor, a declared size no longer protects a writer."""
+"""Below this share of the floor, a declared size no longer protects a writer, and its kept layers are deleted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +32,11 @@ class Gauge:
     def step(self) -> float:
         """The smallest loss that matters."""
         return max(1.0, min(self.capacity * STEP_OF_CAPACITY, self.floor * STEP_OF_FLOOR))
+
+    @property
+    def is_nearly_full(self) -> bool:
+        """Whether other pods' writes are about to fail."""
+        return self.free < self.floor * NEARLY_FULL
 
     def is_far_from(self, free: int) -> bool:
         """Return whether an earlier amount of free space is another level."""
@@ -106,7 +111,7 @@ class Ledger:
         amount = top.amount(self._signal)
         own_growth = min(growth(top), amount - self._excused.get(top.key, 0))
         is_entitled = not counts_inodes(self._signal) and amount <= top.declared_bytes
-        is_protected = is_entitled and gauge.free >= gauge.floor * NEARLY_FULL
+        is_protected = is_entitled and not gauge.is_nearly_full
         return Blame(top, must_stop=own_growth >= gauge.step * GROWTH_OF_STEP and not is_protected)
 
     def _baseline(self, gauge: Gauge) -> _Level:

@@ -12,7 +12,7 @@ from windlass_hostagent.eviction.disk.ledger import Gauge
 TAINT = "node.kubernetes.io/disk-pressure"
 LARGE_SHARE = 0.25
 """A holding that is not to blame is named if it has this share of all that is used."""
-KEPT_FILES_DELETED = "Its files outside volumes are deleted."
+KEPT_FILES_DELETED = "Its files outside volumes are deleted if they leave the disk nearly full."
 RECOVERED = "It has enough free space again, so the condition ends within 5 minutes."
 
 
@@ -47,6 +47,8 @@ def remedy(holding: Holding) -> str:
     """Return the sentence on how to get a holding's space back."""
     if holding.kept_layers and not holding.writers:
         return "To fix it, remove the service with `windlass compose rm`, or enlarge the disk."
+    if holding.kept_layers:
+        return "To fix it, enlarge the disk, or remove the service with `windlass compose rm` and make it write less."
     if holding.kind is Kind.POD:
         return "To fix it, make the pod write less, give it a volume on another disk, or enlarge the disk."
     if holding.kind is Kind.SPOOL:

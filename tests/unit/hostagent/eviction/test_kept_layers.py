@@ -1,6 +1,6 @@
 """The layers that Compose's services keep count as their pods' use of the disk, and cannot keep it full."""
 
-from tests.unit.hostagent.eviction.test_disk_guard import GIB, Node, pod
+from tests.unit.hostagent.eviction.test_disk_guard import GIB, Node, is_held, pod
 from windlass.plugin.interfaces.runtime_features import KeptLayer
 from windlass_hostagent.eviction.disk.holdings import CONTAINER_FILES, Holding, Kind
 from windlass_hostagent.eviction.disk.kept_layers import with_kept_layers
@@ -26,7 +26,7 @@ class KeepingNode(Node):
         return self.own["layer"] * GIB
 
     async def remove_kept_layer(self, _name):
-        del self.own["layer"]
+        self.own.pop("layer", None)
 
     keep_layer = label_kept_layer = remove_kept_layer
 
@@ -68,3 +68,28 @@ async def test_the_layer_of_a_stopped_service_is_named_and_stays():
     assert await node.check() == []
     assert "shop/db (a stopped Compose service) has taken 86Gi" in node.guard.message
     assert "windlass compose rm" in node.guard.message
+
+
+async def test_a_layer_that_is_stopped_in_time_stays_and_holds_the_replacement():
+    node = await started(1)
+    node.pods["first"] = pod("first", owner="web")
+    node.own["layer"] = 78
+    assert await node.check() == ["first"]
+    node.outside = 22  # what fills the rest later must not cost these files
+    await node.clock.advance(3600)
+    await node.check()
+    assert node.own["layer"] == 78
+    assert await is_held(node, "next")
+    del node.own["layer"]
+    await node.check()
+    assert not await is_held(node, "next")
+
+
+async def test_a_layer_that_fills_the_rest_until_its_pod_is_killed_is_deleted():
+    node = await started(1)
+    node.own["layer"] = 78
+    await node.guard.check()
+    node.own["layer"] = 90
+    node.pods["first"]["status"]["phase"] = "Failed"
+    assert await node.check() == ["first"]
+    assert "layer" not in node.own

@@ -100,11 +100,12 @@ async def test_a_stopped_service_keeps_its_files(project):
     "change",
     [
         lambda project: project.objects["deployments"].clear(),
+        lambda project: project.deployment["metadata"].update(deletionTimestamp="now"),
         lambda project: project.template.update({REVISION: "2"}),
         lambda project: project.deployment["metadata"].update(uid="deployed-again"),
         lambda project: project.deployment["metadata"]["annotations"].update({INSTANCE: "new"}),
     ],
-    ids=["removed", "changed", "down and up", "recreated"],
+    ids=["removed", "being removed", "changed", "down and up", "recreated"],
 )
 async def test_the_files_go_with_the_container_but_not_before(project, change):
     change(project)
@@ -115,6 +116,22 @@ async def test_the_files_go_with_the_container_but_not_before(project, change):
     del project.objects["nodes"]["n1"]["metadata"]["annotations"][KEPT_FILES]
     await project.discarded()
     assert project.objects["nodes"]["n1"]["metadata"]["annotations"] == {}
+
+
+async def test_the_layers_of_another_namespace_are_left_to_it(project):
+    node = project.objects["nodes"]["n1"]
+    other = ReportedLayer("x-web", "blog/1", "other", "x", "")
+    node["metadata"]["annotations"][KEPT_FILES] = encode_layers([*layers_on(node), other])
+    assert await project.discarded() == []
+
+
+async def test_a_pod_of_another_instance_keeps_its_id_and_replaces_no_replica(project):
+    earlier = project.id()
+    project.deployment["metadata"]["annotations"][INSTANCE] = "new"
+    await project.add_pod("b")
+    del project.objects["pods"]["b"]
+    assert await project.discarded() == []
+    assert project.objects["pods"]["a"]["metadata"]["annotations"][FILES_ID] == earlier
 
 
 async def test_nothing_is_discarded_while_the_workloads_are_unknown(project):
@@ -133,7 +150,7 @@ async def test_scaling_down_discards_the_files_of_the_replicas_that_end(project,
 
 
 async def test_files_on_a_node_that_the_service_has_left_stay_and_are_reported(project):
-    project.objects["pods"].clear()
+    project.objects["pods"]["a"]["status"] = {"phase": "Failed"}
     await project.add_pod("b", "n2")
     assert await project.discarded() == []
     ((pod, _, reason, message),) = (call.args for call in project.context.recorder.event.call_args_list)

@@ -135,6 +135,7 @@ class BackupCluster:
         spec = {
             "url": "/backups",
             "secretName": "main",
+            "schedule": "",
             "checkSchedule": "@every 240h",
             "includeCluster": False,
             **spec,

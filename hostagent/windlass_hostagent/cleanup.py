@@ -35,7 +35,6 @@ from windlass_hostagent.pods.volumes import kubelet_paths
 from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers, RuntimeNode
-from windlass_hostagent.shutdown.unattended import MAY_RUN, UnattendedNode
 from windlass_hostlib.leftovers import UNREMOVED
 from windlass_kinds.rules.claimed_volumes import source_of
 
@@ -46,6 +45,7 @@ ATTEMPTS = 3
 SHOWN_ERRORS = 5
 UNMOUNT_SECONDS = 60.0
 """Without any progress."""
+MAY_RUN = (ContainerState.RUNNING, ContainerState.UNKNOWN)
 EXTRA_RUNTIME_SECONDS = 30.0
 log = get_logger(__name__)
 
@@ -103,19 +103,14 @@ async def interrupt_hung_volumes(data_dir: Path, drivers: Mapping[str, NodeVolum
     return warnings
 
 
-async def unpublish_brokered(
-    node: UnattendedNode, drivers: Mapping[str, NodeVolumeDriver], grace_seconds: float
-) -> Sequence[str]:
-    """Stop the pods that have volumes of a broker, and unpublish those while its drivers' pods still run.
+async def unpublish_brokered(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> Sequence[str]:
+    """Unpublish the volumes of a broker, after their pods have stopped and while its drivers' pods still run.
 
     Return warnings.
 
     A failure is only a warning. The driver may be down for good, and the broker's `teardown` removes the mounts.
     """
-    targets = await asyncio.to_thread(_brokered_targets, node.data_dir, drivers)
-    if not targets:
-        return []
-    await node.stop_pods(grace_seconds, await asyncio.to_thread(brokered_pods, node.data_dir, drivers))
+    targets = await asyncio.to_thread(_brokered_targets, data_dir, drivers)
     warnings: list[str] = []
 
     async def unpublish(target: Path, driver: NodeVolumeDriver) -> None:

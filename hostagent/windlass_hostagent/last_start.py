@@ -23,6 +23,7 @@ from windlass.plugin.loading.in_use import forget_in_use, read_in_use, read_sett
 from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent import main
 from windlass_hostagent.cleanup import (
+    brokered_pods,
     call_watchers,
     clean_up,
     describe_error,
@@ -150,7 +151,9 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0, report:
 async def _stop_pods(node: UnattendedNode, volumes: Mapping[str, NodeVolumeDriver], grace_seconds: float) -> None:
     for warning in await interrupt_hung_volumes(node.data_dir, volumes):
         node.report(warning)
-    for warning in await unpublish_brokered(node, volumes, grace_seconds):
-        node.report(warning)
+    if brokered := await asyncio.to_thread(brokered_pods, node.data_dir, volumes):
+        await node.stop_pods(grace_seconds, brokered)
+        for warning in await unpublish_brokered(node.data_dir, volumes):
+            node.report(warning)
     if grace_seconds:
         await node.stop_pods(grace_seconds)

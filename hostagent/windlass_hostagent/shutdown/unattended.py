@@ -10,14 +10,14 @@ from windlass.aio import Deadline, every
 from windlass.aio.liveness import beat
 from windlass.apimachinery.meta import key_of
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, RuntimeDriver
+from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
+from windlass_hostagent.cleanup import MAY_RUN
 from windlass_hostagent.pausing.pauses import Pauses
 from windlass_hostagent.pods.observation import LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS, Terminator, halt_grace
 from windlass_hostagent.pods.termination_record import read_record
 from windlass_hostagent.shutdown.order import Report, stop_together, turns
 
-MAY_RUN = (ContainerState.RUNNING, ContainerState.UNKNOWN)
 log = get_logger(__name__)
 
 

@@ -1,9 +1,11 @@
 """`python -m windlass_cluster.rollouts.machine.inspection RESULT [CONFIG]`: `plugins check` for a new set of plugins.
 
-It writes the hooks of each loaded third-party distribution to RESULT, as JSON.
+It writes the hooks of each loaded third-party distribution to RESULT, as JSON. An upgrade or a restart gives the
+null device instead, and then the machine is also checked against this release's defaults.
 """
 
 import json
+import os
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -11,11 +13,14 @@ from pathlib import Path
 from packaging.utils import canonicalize_name
 
 from windlass.cli.commands.plugins import find_problems
+from windlass.cli.local.datadir import DataDir
 from windlass.config import load_config
+from windlass.config.cluster_plugins import FILE_VARIABLE
 from windlass.errors import WindlassError
 from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.mistakes import name_mistakes
+from windlass_cluster.rollouts.upgrade.defaults import find_conflicts
 
 
 def main(result: str, config: str = "") -> None:
@@ -27,6 +32,8 @@ def main(result: str, config: str = "") -> None:
         with silenced():
             manager.load()
             problems = find_problems(manager)
+        if result == os.devnull:
+            problems += find_conflicts(_data_dir())
     except WindlassError as error:
         sys.exit(str(error))
     # `allowed` and `blocked` may name plugins that the cluster does not have yet, or any longer.
@@ -39,6 +46,11 @@ def main(result: str, config: str = "") -> None:
         if record.is_third_party:
             hooks.setdefault(canonicalize_name(record.distribution), []).extend(record.hooks)
     Path(result).write_text(json.dumps(hooks))
+
+
+def _data_dir() -> DataDir:
+    """Return the machine's data directory, which no release passes as an argument."""
+    return DataDir(Path(os.environ[FILE_VARIABLE]).parents[1])
 
 
 if __name__ == "__main__":

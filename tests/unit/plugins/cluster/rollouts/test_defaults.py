@@ -1,0 +1,63 @@
+"""An upgrade stops before it changes anything if a new default would stop running work."""
+
+import os
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from windlass.api.config import SHARED_WATCHES
+from windlass.cli.local.datadir import DataDir
+from windlass.config.cluster_plugins import FILE_VARIABLE
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.rollouts.machine import inspection
+from windlass_cluster.rollouts.upgrade import defaults
+
+CLUSTER = Cluster("sqlite", "hollow", 6443, "node1", "127.0.0.1", "")
+
+
+@pytest.fixture
+def check(tmp_path, monkeypatch):
+    """Return a function that inspects a machine as its rollout does, and returns the error or ''."""
+    data_dir = DataDir(tmp_path)
+    monkeypatch.setenv(FILE_VARIABLE, str(data_dir.cluster_plugins))
+    monkeypatch.setattr(
+        inspection, "PluginManager", lambda config: SimpleNamespace(load=dict, config=config, records={})
+    )
+    monkeypatch.setattr(inspection, "find_problems", lambda _manager: [])
+
+    def run(result=os.devnull, secret_watches=0, **options):
+        metrics = f"""# TYPE apiserver_longrunning_requests gauge
+apiserver_longrunning_requests{{resource="pods"}} 10
+apiserver_longrunning_requests{{resource="secrets"}} {secret_watches}
+# TYPE other gauge
+other 5000
+"""
+        api = SimpleNamespace(fetch=lambda _path: (200, metrics.encode()), close=dict)
+        monkeypatch.setattr(defaults.Api, "of", lambda *_: api)
+        replace(CLUSTER, **options).save(data_dir)
+        try:
+            inspection.main(result)
+        except SystemExit as stopped:
+            return stopped.code
+        return ""
+
+    return run
+
+
+def test_a_node_that_simulates_without_being_asked_is_named(check):
+    assert "node node1 simulates its pods" in check(auto_runtime=True)
+    assert check(auto_runtime=False) == ""
+    assert check(auto_runtime=True, runtime="process") == ""
+
+
+def test_watches_beyond_the_limit_of_a_single_process_are_named(check):
+    error = check(single_process=True, secret_watches=SHARED_WATCHES)
+    assert f"({SHARED_WATCHES} of secrets, 10 of pods)" in error
+    assert "--no-single-process" in error
+    assert check(single_process=True, secret_watches=SHARED_WATCHES - 10) == ""
+    assert check(single_process=False, secret_watches=SHARED_WATCHES) == ""
+
+
+def test_a_change_of_plugins_is_not_checked(check, tmp_path):
+    assert check(str(tmp_path / "result"), auto_runtime=True) == ""

@@ -154,6 +154,15 @@ async def test_an_agent_that_stops_lifts_the_ceilings(node):
     assert node.read(pod, node.limit_file) == node.no_limit
 
 
+async def test_a_pod_without_a_limit_on_processes_is_not_reported(node):
+    pod = node.add("web")
+    keeper = node.keeper(max_pids=0)
+    await keeper.confine(pod)
+    node.write(pod, "pids.events", "max 1")  # a limit around the node has caused it
+    await keeper.tick()
+    assert node.events == []
+
+
 async def test_each_new_failure_to_start_a_process_is_reported(node):
     pod = node.add("web")
     keeper = node.keeper()

@@ -9,6 +9,7 @@ from windlass.testing.clock import FakeClock
 from windlass_hostagent.eviction.evictor import RELEASE_SECONDS
 from windlass_hostagent.eviction.manager import EvictionManager, EvictionPolicy
 from windlass_hostagent.eviction.pressure import TRANSITION_SECONDS, Pressure
+from windlass_hostagent.eviction.suspects import within_cgroup
 from windlass_hostagent.eviction.thresholds import Shortage, parse_soft_thresholds, parse_thresholds
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.stats.sample import FilesystemSample, MemorySample, NodeSample
@@ -131,6 +132,11 @@ async def test_a_pod_that_has_grown_since_the_sample_is_the_one_that_goes():
 async def test_in_a_small_cgroup_the_threshold_is_an_eighth_of_it(available_mib, expected):
     box = Box([pod("a")], limits=Limits(400 << 20, available_mib << 20, a=200 << 20))
     assert await box.check([]) == expected
+
+
+def test_a_small_cgroup_changes_no_other_threshold():
+    (threshold,) = parse_thresholds("pid.available<10%")
+    assert within_cgroup(threshold, 400 << 20) == threshold
 
 
 async def test_an_eviction_is_counted_under_the_kubelets_name():

@@ -13,7 +13,8 @@ async def test_it_is_a_note_which_fails_nothing():
         "status": {"conditions": [{"type": "Ready", "status": "True"}]},
     }
     event = {"reason": "NotEnforced", "message": "The runtime toy does not enforce: seccompProfile"}
-    cluster = Mock(warnings=AsyncMock(return_value=[event]), optional=nullcontext, explained=set())
+    warnings = AsyncMock(side_effect=lambda _pod, reason: [event] if reason == event["reason"] else [])
+    cluster = Mock(warnings=warnings, optional=nullcontext, explained=set())
     [note] = [problem async for problem in examine(pod, cluster)]
     assert (note.reason, note.severity) == ("NotEnforced", "note")
     assert "seccompProfile" in note.evidence[0]

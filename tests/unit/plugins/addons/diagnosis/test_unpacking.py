@@ -1,5 +1,6 @@
 """A pod whose volume was not updated from its archive."""
 
+from contextlib import nullcontext
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -16,5 +17,6 @@ async def test_a_conflict_is_reported_for_a_ready_pod(events, reasons):
         "spec": {"containers": []},
         "status": {"conditions": [{"type": "Ready", "status": "True"}]},
     }
-    cluster = Mock(warnings=AsyncMock(return_value=events), may_glance=False)
+    warnings = AsyncMock(side_effect=lambda _pod, reason: [event for event in events if event["reason"] == reason])
+    cluster = Mock(warnings=warnings, optional=nullcontext, may_glance=False)
     assert [problem.reason async for problem in examine(pod, cluster)] == reasons

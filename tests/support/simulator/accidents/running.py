@@ -5,7 +5,6 @@ import os
 import re
 import time
 from contextlib import contextmanager
-from pathlib import Path
 
 from tests.support.simulator.accidents import pods
 from tests.support.simulator.accidents.small_machine import small_machine
@@ -13,9 +12,11 @@ from tests.support.simulator.applications import image_archive
 from tests.support.simulator.clients import credential_on, expect, get, request, retry
 from tests.support.simulator.files.cluster import CLAIMS, PODS
 from tests.support.simulator.files.servers import webdav
+from windlass.plugin.hostfs.cgroup_files import read_text
 from windlass_diagnosis.command_table import PATH as DIAGNOSIS
 
 SEEDS = "WINDLASS_ACCIDENT_SEEDS"
+SERVER = re.compile(r"windlass\.cli (apiserver|manager|hostagent) |processes\.supervisor")
 DAEMON = re.compile(r"launcher\.py|windlass-shim|rclone rcd|remote\.filesystem|dns_server\.standby")
 SIGNS = {"memory": ("memory",), "processes": ("processes",)}
 DISK_SIGNS = ("disk", "space", "storage")
@@ -59,8 +60,8 @@ class Scene:
     def _check_kill_order(self):
         """If the memory runs out after all, the kernel must take a pod before a server or what a server keeps running."""
         commands = self._machine.confined_commands().items()
-        own = {_oom_score(pid) for pid, line in commands if pid in self._servers or DAEMON.search(line)}
-        of_pods = {_oom_score(pid) for pid, line in commands if "/triggers/" in line}
+        own = _oom_scores(pid for pid, line in commands if pid in self._servers or DAEMON.search(line))
+        of_pods = _oom_scores(pid for pid, line in commands if "/triggers/" in line)
         assert len(own) == 1, f"the servers and their daemons have the values {own}: {commands}"
         assert min(of_pods) > own.pop()
 
@@ -74,9 +75,8 @@ class Scene:
 
     def _confined_servers(self):
         """Return Windlass's servers by process ID. A command that one of them runs does not count."""
-        names = ("apiserver", "manager", "hostagent", "processes.supervisor")
         commands = self._machine.confined_commands().items()
-        return {pid: line for pid, line in commands if any(name in line for name in names)}
+        return {pid: line for pid, line in commands if SERVER.search(line)}
 
     def play(self, culprit):
         del self._innocent[culprit.name]
@@ -122,8 +122,9 @@ class Scene:
         assert not lost, f"servers have exited: {lost}"
 
 
-def _oom_score(pid):
-    return int(Path(f"/proc/{pid}/oom_score_adj").read_text())
+def _oom_scores(pids):
+    texts = (read_text(f"/proc/{pid}/oom_score_adj") for pid in pids)
+    return {int(text) for text in texts if text}  # the process may have exited
 
 
 def _running(pod):

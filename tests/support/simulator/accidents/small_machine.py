@@ -5,7 +5,7 @@ from contextlib import closing, contextmanager
 
 from tests.support.simulator.machine import Machine
 from tests.support.sites import simulated_internet
-from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.hostfs.cgroup_files import read_text
 from windlass_runtime.linux import cgroups
 
 DISK = "256M"
@@ -54,7 +54,7 @@ class SmallMachine(Machine):
     def confined_commands(self):
         """Return the command lines of the processes within the limits."""
         members = cgroups.members(cgroups.folder(self.cgroup, "memory"))
-        return {pid: read_or_empty(f"/proc/{pid}/cmdline").replace("\0", " ") for pid in members}
+        return {pid: read_text(f"/proc/{pid}/cmdline").replace("\0", " ") for pid in members}
 
     def close(self):
         self.destroy()

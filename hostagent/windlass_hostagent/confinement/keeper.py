@@ -51,6 +51,7 @@ class LimitKeeper:
         self._cgroups = cgroups
         self._proc = proc
         self._confined: dict[str, Confined] = {}
+        self._pod_count = 0
         self._available = 0
         self._overhead: int | None = None
         """The least memory that was ever in use outside the pods. A program that takes more must not void a request."""
@@ -83,7 +84,7 @@ class LimitKeeper:
             self._refreshed_at = now
             await self._report_hits()  # first, or a pod that has failed because of it would be forgotten
             await self._refresh()
-        elif self._has_memory_changed():
+        elif len(self._pods()) != self._pod_count or self._has_memory_changed():
             await self._refresh()
 
     def node_memory(self) -> MemorySample | None:
@@ -109,8 +110,10 @@ class LimitKeeper:
         return limits.margin_bytes(node, floor)
 
     async def _refresh(self) -> None:
+        pods = self._pods()
+        self._pod_count = len(pods)
         current = {}
-        for pod in self._pods():
+        for pod in pods:
             uid = pod["metadata"]["uid"]
             confined = None if is_terminal(pod) else self._confined.get(uid) or self._find(pod)
             if confined:

@@ -86,6 +86,14 @@ async def test_a_new_pod_is_confined_before_the_next_tick(node):
     assert (node.ceiling(pod), node.read(pod, "pids.max")) == (5950, "8192")
 
 
+async def test_an_adopted_pod_is_confined_at_the_next_tick(node):
+    keeper = node.keeper()
+    await keeper.tick()
+    pod = node.add("web")
+    await keeper.tick()
+    assert (node.ceiling(pod), node.read(pod, "pids.max")) == (5950, "8192")
+
+
 async def test_the_ceiling_follows_the_free_memory(node):
     pod = node.add("web", 100)
     keeper = node.keeper()

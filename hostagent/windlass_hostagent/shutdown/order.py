@@ -1,14 +1,18 @@
 """Stops a node's pods in turns, so that those which serve the others are last."""
 
+import re
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Container, Iterable, Sequence
 from typing import NoReturn
 
 from windlass import Clock, Obj
 from windlass.aio import every, first
-from windlass.apimachinery.meta import key_of
+from windlass.apimachinery.meta import annotations_of, key_of
 from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, priority_of
 from windlass_hostagent.pods.steps.termination import deletion_grace
 
+STOP_ORDER = "windlass.dev/stop-order"
+"""On a pod: an integer, by default 0. The pods with the highest stop first."""
 SLACK_SECONDS = 30.0
 """What a turn gets beyond its longest grace period, for a busy runtime and for sidecars, which are killed last."""
 FIRST_REPORT_SECONDS = 5.0
@@ -18,7 +22,10 @@ Report = Callable[[str], None]
 
 
 def turns(pods: Iterable[Obj], brokered: Container[str] = ()) -> list[list[Obj]]:
-    """Group pods: first those with a `brokered` uid, whose volume drivers are pods too, and last the critical ones."""
+    """Group pods: first those with a `brokered` uid, whose volume drivers are pods too, and last the critical ones.
+
+    Each of the three groups is divided by `STOP_ORDER`.
+    """
     users: list[Obj] = []
     ordinary: list[Obj] = []
     critical: list[Obj] = []
@@ -29,7 +36,16 @@ def turns(pods: Iterable[Obj], brokered: Container[str] = ()) -> list[list[Obj]]
             ordinary.append(pod)
         else:
             critical.append(pod)
-    return [turn for turn in (users, ordinary, critical) if turn]
+    return [turn for group in (users, ordinary, critical) for turn in _by_stop_order(group)]
+
+
+def _by_stop_order(pods: Iterable[Obj]) -> list[list[Obj]]:
+    by_order = defaultdict(list)
+    for pod in pods:
+        text = annotations_of(pod).get(STOP_ORDER, "")
+        order = int(text) if re.fullmatch(r"-?[0-9]{1,9}", text) else 0
+        by_order[order].append(pod)
+    return [by_order[order] for order in sorted(by_order, reverse=True)]
 
 
 def longest_grace(pods: Iterable[Obj]) -> float:

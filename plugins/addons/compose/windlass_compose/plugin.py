@@ -104,6 +104,11 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
         return DockerHoldController(context)
 
+    def build_stop_order(context: ControllerContext) -> Controller:
+        from windlass_compose.rollouts.stop_order import StopOrderController  # noqa: PLC0415
+
+        return StopOrderController(context)
+
     def build_files(context: ControllerContext) -> Controller:
         from windlass_compose.kept_files.controller import KeptFilesController  # noqa: PLC0415
 
@@ -115,6 +120,7 @@ def register_controllers() -> Sequence[ControllerRegistration]:
         ControllerRegistration("windlass-compose-readiness", build_readiness),
         ControllerRegistration("windlass-compose-docker-holds", build_holds),
         ControllerRegistration("windlass-compose-files", build_files),
+        ControllerRegistration("windlass-compose-stop-order", build_stop_order),
     ]
 
 

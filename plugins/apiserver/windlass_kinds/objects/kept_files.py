@@ -12,6 +12,20 @@ from windlass.apimachinery import names
 from windlass.apimachinery.meta import annotations_of, get_controller_of, labels_of
 from windlass.apimachinery.types import ObjView
 
+__all__ = [
+    "DISCARDED_PREFIX",
+    "FILES_ID",
+    "KEPT_FILES",
+    "KEPT_FILES_FEATURE",
+    "ReportedLayer",
+    "are_replicas",
+    "discarded_on",
+    "encode_layers",
+    "files_id_of",
+    "group_of",
+    "layers_on",
+]
+
 FILES_ID = "windlass.dev/files-id"
 """On a Pod: it may take over a layer from an earlier pod of its group that had the same value."""
 KEPT_FILES = "windlass.dev/kept-files"

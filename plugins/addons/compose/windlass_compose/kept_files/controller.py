@@ -5,10 +5,10 @@ from contextlib import suppress
 from windlass import ConflictError, NotFoundError, Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, NODES, PODS, REPLICASETS
 from windlass.client import KeyedLoop
-from windlass.objects import annotations_of, labels_of
+from windlass.objects import annotations_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.kept_files.plan import FilesPlan
-from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.rollouts.pods import project_namespace
 from windlass_compose.rollouts.stopping import stop_pod
 from windlass_kinds.objects.kept_files import DISCARDED_PREFIX, FILES_ID, discarded_on, layers_on
 
@@ -30,7 +30,7 @@ class KeptFilesController:
         """By namespace, the UIDs of the pods that have an Event about files on another node."""
         self._loop = KeyedLoop("windlass-compose-files", context.clock)
         for informer in (*self._owners, self._pods):
-            self._loop.feed(informer, _namespace_if_ours, optional=True)
+            self._loop.feed(informer, project_namespace, optional=True)
         self._loop.feed(self._nodes, _namespaces_on, optional=True)
 
     async def run(self) -> None:
@@ -61,7 +61,7 @@ class KeptFilesController:
         layers = {}
         for node in nodes:
             layers[node["metadata"]["name"]] = [layer for layer in layers_on(node) if layer.namespace == namespace]
-        pods = list(filter(_namespace_if_ours, self._pods.list(namespace)))
+        pods = list(filter(project_namespace, self._pods.list(namespace)))
         return FilesPlan({owner["metadata"]["uid"]: owner for owner in owners}, pods, layers)
 
     def _warn(self, namespace: str, plan: FilesPlan) -> None:
@@ -88,10 +88,6 @@ class KeptFilesController:
                     await self._context.client.patch(NODES, name, patch)
         waits = (began + DISCARD_SECONDS - now for began in since.values())
         return min((seconds for seconds in waits if seconds > 0), default=None)
-
-
-def _namespace_if_ours(obj: Obj) -> list[str]:
-    return [obj["metadata"]["namespace"]] if PROJECT_LABEL in labels_of(obj) else []
 
 
 def _namespaces_on(node: Obj) -> set[str]:

@@ -10,6 +10,7 @@
 5. `replacements` finds the workloads and pods that a new version must not run beside, and `restarts` distinguishes a
    server that crashes from a task that fails. `gates` carries out both.
 6. `undo` prepares a workload that was rolled back for the next apply.
+7. `stop_order` makes a node that shuts down stop a service before its dependencies.
 
 They use the manager's shared informers, and act only on objects with Compose's labels.
 """

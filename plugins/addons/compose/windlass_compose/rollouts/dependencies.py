@@ -88,7 +88,7 @@ class Observed:
 def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
     """Yield what a workload waits for. As in Compose, it goes on without an optional dependency that has failed."""
     try:
-        dependencies = _parse_all(annotations_of(workload).get(DEPENDS_ON, "[]"))
+        dependencies = parse_dependencies(annotations_of(workload).get(DEPENDS_ON, "[]"))
     except (ValueError, TypeError, LookupError, RecursionError):
         yield Obstacle(f"the annotation {DEPENDS_ON} is invalid; apply the Compose file again", is_failure=True)
         return
@@ -129,7 +129,7 @@ def _is_earlier_run(dependency: Dependency, target: Obj) -> bool:
     return _has_revision(dependency, target) and attempt < dependency.attempt
 
 
-def _parse_all(text: str) -> list[Dependency]:
+def parse_dependencies(text: str) -> list[Dependency]:
     """Parse the annotation. Raises ValueError for a repeated workload, whose pods would be checked each time."""
     dependencies = [_parse(entry) for entry in json.loads(text)]
     if len({(dependency.workload, dependency.container) for dependency in dependencies}) < len(dependencies):

@@ -18,6 +18,11 @@ RESTRICTED = {
 """The security context of a pod that runs nothing. Every level of Pod Security allows it."""
 
 
+def project_namespace(obj: ObjView) -> list[str]:
+    """Return the namespace of a project's object as the key of a work queue, and no key for any other object."""
+    return [obj["metadata"]["namespace"]] if PROJECT_LABEL in labels_of(obj) else []
+
+
 def service_of(obj: ObjView) -> tuple[str, str]:
     """Return the project and the service that an object belongs to."""
     labels = labels_of(obj)

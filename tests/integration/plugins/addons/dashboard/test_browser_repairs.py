@@ -1,7 +1,6 @@
 """Finding and fixing a problem in the dashboard: the diagnosis, logs, edits, rollbacks, and what a deletion loses."""
 
 import json
-import json
 import re
 
 import pytest

@@ -8,7 +8,7 @@ from tests.integration.plugins.cli.test_apply_command import cluster, error_of, 
 from tests.integration.plugins.cli.test_pruning import invoke, write
 from windlass.apis.resources import DEPLOYMENTS, NAMESPACES, SECRETS
 from windlass_compose.commands import data_checks
-from windlass_compose.facts import machine
+from windlass_compose.facts import docker, machine, ports  # noqa: F401 - a later import keeps the fake `local_nodes`
 from windlass_compose.translation.storage import copies
 
 PROJECT = "services:\n  web: {image: app, restart: always, volumes: ['./data:/data']}\n"

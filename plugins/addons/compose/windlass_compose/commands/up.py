@@ -37,7 +37,7 @@ from windlass_compose.commands.rehearsal import rehearse
 from windlass_compose.commands.selection import changed, with_dependencies
 from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
-from windlass_compose.commands.unkept_files import warn_of_unkept_files
+from windlass_compose.commands.unkept_files import warn_of_unkept_files, warn_of_unkept_services
 from windlass_compose.commands.volume_creation import create_unused_volumes, create_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.locking import ProjectLock
@@ -168,6 +168,7 @@ class Up:
             report(f"warning: found orphan services ({', '.join(orphans.values())}); --remove-orphans removes them")
         selector = f"{SERVICE_LABEL} in ({','.join(sorted(pruned))})" if pruned else ""
         await warn_of_unkept_files(client)
+        warn_of_unkept_services(obj for obj in objects if obj["kind"] in WORKLOADS)
         recreated = {service.key for service in before if self._is_recreated(service)}
         await asyncio.to_thread(discard_files, self.target, before, recreated, objects)
         await deployment.apply(client, self.target, conversion, objects, selector)

@@ -11,7 +11,7 @@ from tests.support.compose import model_of, of_kind
 from tests.support.scheduler_cluster import FakeCluster, running, settle
 from tests.unit.plugins.scheduler.conftest import build_node, build_pod
 from windlass.testing.clock import FakeClock
-from windlass_compose.commands.unkept_files import warn_of_unkept_files
+from windlass_compose.commands.unkept_files import warn_of_unkept_files, warn_of_unkept_services
 from windlass_compose.kept_files.controller import DISCARD_SECONDS, KeptFilesController
 from windlass_compose.kept_files.identity import files_id, instance_of
 from windlass_compose.markers import ATTEMPT, INSTANCE, PROJECT_LABEL, REVISION, SERVICE_LABEL
@@ -199,6 +199,17 @@ async def test_up_names_the_nodes_that_cannot_keep_files(capsys):
     nodes.append(node("c", "containerd"))
     await warn_of_unkept_files(client)
     assert "on node c (containerd), a service loses its files" in capsys.readouterr().err
+
+
+def test_up_names_the_services_that_cannot_keep_files(capsys):
+    def workload(name, image, **pod):
+        return {"spec": {"template": {"spec": {"containers": [{"name": name, "image": image}], **pod}}}}
+
+    services = [workload("web", "shop/host"), workload("job", "host"), workload("vm", "app", runtimeClassName="mine")]
+    warn_of_unkept_services(services)
+    of_image, of_runtime = capsys.readouterr().err.splitlines()
+    assert "with the image `host`, service job loses its files" in of_image
+    assert "if mine is an extra runtime of the node, service vm loses its files" in of_runtime
 
 
 def nodes_with(**pods):

@@ -8,16 +8,20 @@ in one of two places, and one rename moves it between them:
 
 If the parked directory exists, it is the layer. `NAME.json` names the holder, and changes only while the layer is
 parked. So a crash at any point leaves the layer whole, in a known place.
+
+Docker has an image's `VOLUME` outside the upper directory. Each such directory is another *part* of the layer, which
+moves by itself under the same rules, and is parked as `NAME_DIGEST`.
 """
 
 import asyncio
 import errno
+import hashlib
 import json
 import os
 import subprocess
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 from windlass import RuntimeDriverError
@@ -33,23 +37,44 @@ DIRECTORY = "kept-layers"
 OUTSIDE = "windlass-kept-layers"
 GRACE_LABEL = "io.kubernetes.pod.terminationGracePeriod"
 COPY_SECONDS = 3600.0
+ROOT = "/"
+"""The path in the container of the part that is the upper directory."""
 log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
+class _Part:
+    """One directory of a layer. `outside` is the directory for parking on the file system where its holder has it."""
+
+    name: str
+    outside: str
+
+
+@dataclass(frozen=True, slots=True)
 class _Record:
-    """`outside` is the directory for parking on the file system of the holder."""
+    """`outside` is that of the upper directory. `volumes` has that of each other part, by its path in the container."""
 
     name: str
     container_id: str
     labels: Mapping[str, str]
     outside: str
+    volumes: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def parts(self) -> dict[str, _Part]:
+        """The parts, by their paths in the container."""
+        parts = {ROOT: _Part(self.name, self.outside)}
+        for path, outside in self.volumes.items():
+            digest = hashlib.sha256(path.encode()).hexdigest()[:16]
+            parts[path] = _Part(f"{self.name}_{digest}", outside)
+        return parts
 
 
 class KeptLayers:
     """The layers of one runtime. `locate` returns the upper directory of an existing container.
 
-    Without a `state_dir` there are none, and the runtime must not report the feature.
+    `locate_volumes` returns the directories that are deleted with it, by their paths in the container.
+    Without a `state_dir` there are no layers, and the runtime must not report the feature.
     """
 
     def __init__(
@@ -59,11 +84,13 @@ class KeptLayers:
         status: Callable[[str], Awaitable[ContainerStatus | None]],
         stop: Callable[[str, float], Awaitable[None]],
         locate: Callable[[str], Awaitable[Path]],
+        locate_volumes: Callable[[str], Awaitable[Mapping[str, Path]]] | None = None,
     ) -> None:
         self._directory = (state_dir or Path(os.devnull)) / DIRECTORY
         self._status = status
         self._stop = stop
         self._locate = locate
+        self._locate_volumes = locate_volumes
         self._known: dict[str, _Record] | None = None
         self._lock = asyncio.Lock()
 
@@ -89,19 +116,26 @@ class KeptLayers:
                 container = await self._status(layer.container_id)
                 if container is None:
                     raise RuntimeDriverError(f"container {layer.container_id[:12]} not found", reason="NotFound")
-                upper = await self._locate(container.id)
+                directories = await self._directories_of(container.id)
                 is_new = container.state is ContainerState.CREATED
                 earlier = self._records.get(layer.name)
                 if earlier is not None and earlier.container_id != container.id:
                     await self._park(earlier)
                 if earlier is not None and not is_new:
                     await asyncio.to_thread(_remove_parked, self._directory, earlier)
-                parked = _parked(self._directory, earlier) if earlier else None
-                is_outside = parked is not None and parked.parent != self._directory
-                outside = earlier.outside if earlier and is_outside else str(upper.parents[2] / OUTSIDE)
-                await self._write(_Record(layer.name, container.id, dict(layer.labels), outside))
-                if parked is not None and is_new:
-                    await asyncio.to_thread(_move_in, parked, upper)
+                parked = _parked_parts(self._directory, earlier) if earlier else {}
+                outside = {path: str(directory.parents[2] / OUTSIDE) for path, directory in directories.items()}
+                for path, place in parked.items():
+                    if place.parent != self._directory or path not in outside:
+                        outside[path] = str(place.parent)
+                root_outside = outside.pop(ROOT)
+                await self._write(_Record(layer.name, container.id, dict(layer.labels), root_outside, outside))
+                for path in sorted(parked.keys() & directories.keys()):
+                    await asyncio.to_thread(_move_in, parked[path], directories[path])
+
+    async def _directories_of(self, container_id: str) -> dict[str, Path]:
+        volumes = await self._locate_volumes(container_id) if self._locate_volumes else {}
+        return {**volumes, ROOT: await self._locate(container_id)}
 
     async def relabel(self, name: str, labels: Mapping[str, str]) -> None:
         """Replace a layer's labels. Raises RuntimeDriverError."""
@@ -109,7 +143,7 @@ class KeptLayers:
             record = self._records.get(name)
             if record is not None:
                 with _failing_to(f"label the kept layer {name}"):
-                    await self._write(_Record(name, record.container_id, dict(labels), record.outside))
+                    await self._write(replace(record, labels=dict(labels)))
 
     async def _write(self, record: _Record) -> None:
         path = self._directory / f"{record.name}.json"
@@ -118,7 +152,7 @@ class KeptLayers:
 
     async def release(self, container_id: str) -> None:
         """Park the layer of a container that is about to be removed, if it holds one. Raises RuntimeDriverError."""
-        if self._held_by(container_id) is not None:
+        if self.is_holder(container_id):
             await shielded(self._release(container_id))
 
     async def _release(self, container_id: str) -> None:
@@ -129,33 +163,40 @@ class KeptLayers:
                 with _failing_to(f"keep the files of container {container_id[:12]}"):
                     await self._park(record)
 
+    def is_holder(self, container_id: str) -> bool:
+        """Return whether a container holds a layer."""
+        return self._held_by(container_id) is not None
+
     def _held_by(self, container_id: str) -> _Record | None:
         return next((record for record in self._records.values() if record.container_id == container_id), None)
 
     async def _park(self, record: _Record) -> None:
-        upper = await self._upper_of_stopped(record)
-        if upper is not None:
-            await asyncio.to_thread(_move_out, upper, self._directory, record)
+        for path, directory in (await self._parts_in_stopped(record)).items():
+            await asyncio.to_thread(_move_out, directory, self._directory, record.parts[path])
 
-    async def _upper_of_stopped(self, record: _Record) -> Path | None:
-        """Stop the holder and return its upper directory, or return None if the layer is not there."""
-        if _parked(self._directory, record) is not None:
-            return None
-        holder = await self._status(record.container_id)
-        if holder is None:
-            return None
-        await self._stop(holder.id, float(holder.labels.get(GRACE_LABEL, "0")))  # as after `docker start`
-        return await self._locate(holder.id)
+    async def _parts_in_holder(self, record: _Record) -> dict[str, Path]:
+        """Return the directories of the parts that are not parked."""
+        paths = record.parts.keys() - _parked_parts(self._directory, record).keys()
+        if not paths or await self._status(record.container_id) is None:
+            return {}
+        directories = await self._directories_of(record.container_id)
+        return {path: directories[path] for path in sorted(paths & directories.keys())}
+
+    async def _parts_in_stopped(self, record: _Record) -> dict[str, Path]:
+        """Stop the holder if it has any parts, and return their directories."""
+        directories = await self._parts_in_holder(record)
+        holder = await self._status(record.container_id) if directories else None
+        if holder is not None:
+            await self._stop(holder.id, float(holder.labels.get(GRACE_LABEL, "0")))  # as after `docker start`
+        return directories
 
     async def size(self, name: str) -> int:
         """Return a layer's disk usage. Raises RuntimeDriverError."""
         record = self._records.get(name)
         if record is None:
             return 0
-        path = _parked(self._directory, record)
-        if path is None and await self._status(record.container_id) is not None:
-            path = await self._locate(record.container_id)
-        return await asyncio.to_thread(tree_bytes, path) if path else 0
+        directories = _parked_parts(self._directory, record) | await self._parts_in_holder(record)
+        return await asyncio.to_thread(sum, map(tree_bytes, directories.values()))
 
     async def remove(self, name: str) -> None:
         """Delete a layer, which takes no free space. Raises RuntimeDriverError."""
@@ -164,12 +205,12 @@ class KeptLayers:
                 record = self._records.get(name)
                 if record is None:
                     return
-                upper = await self._upper_of_stopped(record)
+                directories = await self._parts_in_stopped(record)
                 # From here on, no container can get what is left of it.
                 (self._directory / f"{name}.json").replace(self._directory / f"{name}.gone")
                 del self._records[name]
-            if upper is not None:
-                await asyncio.to_thread(_empty, upper)
+            for directory in directories.values():
+                await asyncio.to_thread(_empty, directory)
             await asyncio.to_thread(_finish_removal, self._directory, record)
 
     async def finish_removals(self) -> None:
@@ -192,58 +233,84 @@ def _read_records(directory: Path, suffix: str) -> list[_Record]:
     for path in sorted(directory.glob(f"*.{suffix}")):
         try:
             found = json.loads(path.read_bytes())
-            records.append(_Record(found["name"], found["container_id"], found["labels"], found["outside"]))
+            required = (found["name"], found["container_id"], found["labels"], found["outside"])
+            records.append(_Record(*required, found.get("volumes", {})))
         except (ValueError, TypeError, KeyError) as error:  # its files stay, and other layers must still work
             log.warning("kept_layer_record_damaged", path=str(path), error=repr(error))
     return records
 
 
-def _places(directory: Path, record: _Record) -> tuple[Path, Path]:
-    return directory / record.name, Path(record.outside, record.name)
+def _places(directory: Path, part: _Part) -> tuple[Path, Path]:
+    return directory / part.name, Path(part.outside, part.name)
 
 
-def _parked(directory: Path, record: _Record) -> Path | None:
-    return next(filter(Path.is_dir, _places(directory, record)), None)
+def _parked_parts(directory: Path, record: _Record) -> dict[str, Path]:
+    parked = {}
+    for path, part in record.parts.items():
+        place = next(filter(Path.is_dir, _places(directory, part)), None)
+        if place is not None:
+            parked[path] = place
+    return parked
 
 
-def _move_out(upper: Path, directory: Path, record: _Record) -> None:
-    if not upper.is_dir():  # the container has never started, or its layer was in memory
+def _move_out(held: Path, directory: Path, part: _Part) -> None:
+    if not held.is_dir():  # the container has never started, or its layer was in memory
         return
-    parked, outside = _places(directory, record)
-    try:
-        upper.rename(parked)
-    except OSError as error:
-        if error.errno != errno.EXDEV:
-            raise
-        make_directories(outside.parent)
-        parked = upper.rename(outside)
+    parked, outside = _places(directory, part)
+    if not _try_rename(held, parked):
+        parked = outside
+        make_directories(parked.parent)
+        if not _try_rename(held, parked):
+            _copy_out(held, parked)
     sync_directory(parked.parent)
     with suppress(OSError):  # only `docker cp` and the like need it, and a full disk must not prevent the removal
-        upper.mkdir()
+        held.mkdir()
 
 
-def _move_in(parked: Path, upper: Path) -> None:
-    trees.remove(str(upper))  # Docker may have created mount points in it
-    make_directories(upper.parent)
-    try:
-        parked.rename(upper)
-    except OSError as error:
-        if error.errno != errno.EXDEV:
-            raise
-        _copy_in(parked, upper)
-    sync_directory(upper.parent)
+def _move_in(parked: Path, held: Path) -> None:
+    trees.remove(str(held))  # Docker may have created mount points in it, or filled it from the image
+    make_directories(held.parent)
+    if not _try_rename(parked, held):
+        _copy_in(parked, held)
+    sync_directory(held.parent)
     sync_directory(parked.parent)
 
 
-def _copy_in(parked: Path, upper: Path) -> None:
-    """Copy a layer whose directory has moved to another disk, or into the XFS quota of a container."""
-    for command in (["cp", "-a", str(parked), str(upper)], ["sync", "-f", str(upper)]):
+def _try_rename(source: Path, target: Path) -> bool:
+    """Return False if they are on different file systems."""
+    try:
+        source.rename(target)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        return False
+    return True
+
+
+def _copy(source: Path, target: Path) -> None:
+    for command in (["cp", "-a", str(source), str(target)], ["sync", "-f", str(target)]):
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=COPY_SECONDS, check=False)  # noqa: S603
         except subprocess.TimeoutExpired as error:
             raise OSError(str(error)) from error
         if done.returncode:
             raise OSError(done.stderr.strip())
+
+
+def _copy_out(held: Path, parked: Path) -> None:
+    """Copy a part if Docker's volumes have a disk of their own. There, Docker takes any directory for a volume."""
+    copied = _as_copied(parked)
+    trees.remove(str(copied))
+    try:
+        _copy(held, copied)
+        copied.rename(parked)
+    finally:
+        trees.remove(str(copied))
+
+
+def _copy_in(parked: Path, held: Path) -> None:
+    """Copy a part whose directory has moved to another disk, or into the XFS quota of a container."""
+    _copy(parked, held)
     copied = _as_copied(parked)
     trees.remove(str(copied))
     parked.rename(copied)
@@ -254,18 +321,19 @@ def _as_copied(parked: Path) -> Path:
     return parked.with_suffix(".copied")
 
 
-def _empty(upper: Path) -> None:
+def _empty(held: Path) -> None:
     with suppress(FileNotFoundError):  # its container is being removed
-        for name in os.listdir(upper):  # noqa: PTH208 - only the names
-            trees.remove(str(upper / name))
+        for name in os.listdir(held):  # noqa: PTH208 - only the names
+            trees.remove(str(held / name))
 
 
 def _remove_parked(directory: Path, record: _Record) -> None:
-    for place in _places(directory, record):
-        trees.remove(str(place))
-        trees.remove(str(_as_copied(place)))
-    with suppress(OSError):  # it has other layers, or was never needed
-        Path(record.outside).rmdir()
+    for part in record.parts.values():
+        for place in _places(directory, part):
+            trees.remove(str(place))
+            trees.remove(str(_as_copied(place)))
+        with suppress(OSError):  # it has other layers, or was never needed
+            Path(part.outside).rmdir()
 
 
 def _finish_removal(directory: Path, record: _Record) -> None:

@@ -19,6 +19,7 @@ from tests.support.slow_readers import SlowReaders
 from tests.support.suites import without
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.runtime import ContainerState, Mount
+from windlass.plugin.interfaces.runtime_features import KeptLayer
 from windlass.testing.conformance.runtime import RuntimeConformance
 from windlass.testing.dockerd import PrivateDockerd
 from windlass_runtime import pause
@@ -155,6 +156,7 @@ class TestDocker(AttachesBeforeStart, ComposeFeatures, MeasuresDiskUse, SlowRead
                 async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
                     config = self.container("echo kept >/data/file", mounts=[Mount(str(tmp_path / "target"), "/data")])
                     container_id = await self.run(driver, sandbox_id, config)
+                    await driver.keep_layer(KeptLayer("bound", container_id, {}))  # which must not take the volume
                     await self.wait_state(driver, container_id, ContainerState.EXITED)
                     assert (name not in dockerd.docker("volume", "ls", "--filter=dangling=true")) == is_in_use
             finally:
@@ -178,6 +180,35 @@ class TestDocker(AttachesBeforeStart, ComposeFeatures, MeasuresDiskUse, SlowRead
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
         assert not dockerd.docker("volume", "ls", "-q")
+
+    async def test_an_images_volume_lasts_as_long_as_the_kept_layer(self, driver, dockerd):
+        seed = dockerd.docker(
+            "run", "-d", "busybox:local", "sh", "-c", "busybox mkdir /db; echo image >/db/rows"
+        ).strip()
+        dockerd.docker("wait", seed)
+        dockerd.docker("commit", "--change=VOLUME /db/", seed, "database:1")
+        dockerd.docker("rm", seed)
+        script = "busybox cat /db/rows; echo more >>/db/rows; busybox head -c 1000000 /dev/zero >/db/large"
+
+        async def rows_in(sandbox_id, attempt):
+            config = replace(self.container(script, attempt=attempt), image="database:1")
+            container_id = await driver.create_container(sandbox_id, config)
+            await driver.keep_layer(KeptLayer("db", container_id, {}))
+            await driver.start_container(container_id)
+            rows = (await self.output_of(driver, container_id)).split()
+            assert sum(use.bytes for use in await driver.container_disk_use(container_id)) >= 1_000_000
+            return rows
+
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            assert await rows_in(sandbox_id, 0) == ["image"]
+            assert await rows_in(sandbox_id, 1) == ["image", "more"]
+        assert not dockerd.docker("volume", "ls", "-q")
+        assert await driver.kept_layer_bytes("db") >= 1_000_000
+        async with self._running_sandbox(driver, self.sandbox(attempt=1)) as sandbox_id:
+            assert await rows_in(sandbox_id, 2) == ["image", "more", "more"]
+            await driver.remove_kept_layer("db")
+            assert await rows_in(sandbox_id, 3) == ["image"]
+            await driver.remove_kept_layer("db")
 
     async def test_the_policy_decides_about_the_images_groups(self, driver, dockerd, tmp_path):
         (tmp_path / "group").write_text("extra:x:50:nobody\nnobody:x:65534:nobody\n")

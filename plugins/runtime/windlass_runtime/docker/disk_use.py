@@ -8,7 +8,7 @@ from typing import Any
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_hostlib.disk_use import DiskUse
 from windlass_runtime.docker.engine import DockerEngine
-from windlass_runtime.docker.upper_directories import reported_upper
+from windlass_runtime.docker.upper_directories import declared_volumes_of, reported_upper
 from windlass_runtime.usage import log_bytes, tree_use
 
 
@@ -21,3 +21,8 @@ async def disk_use(engine: DockerEngine, attrs: Mapping[str, Any], image_directo
         return [await in_own_thread(tree_use, upper), logs]
     sized = await engine.request("GET", f"/containers/{attrs['Id']}/json", params={"size": "1"})
     return [DiskUse(image_directory, int(sized.get("SizeRw") or 0)), logs]
+
+
+async def declared_volumes_use(attrs: Mapping[str, Any]) -> list[DiskUse]:
+    """Return the use of the image's `VOLUME`s."""
+    return [await in_own_thread(tree_use, str(directory)) for directory in declared_volumes_of(attrs).values()]

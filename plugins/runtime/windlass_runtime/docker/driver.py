@@ -41,7 +41,7 @@ from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate, upper_directories
 from windlass_runtime.docker.container_files import read_archive
-from windlass_runtime.docker.disk_use import disk_use
+from windlass_runtime.docker.disk_use import declared_volumes_use, disk_use
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, UNAVAILABLE, DockerApiError, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
@@ -103,7 +103,11 @@ class DockerDriver(NamedVolumes, KeepsLayers):
         self._users = Users(engine, self._scratch)
         self._gateways = Gateways(engine, place)
         self._kept = KeptLayers(
-            state_dir, status=self.container_status, stop=self.stop_container, locate=self._upper_of
+            state_dir,
+            status=self.container_status,
+            stop=self.stop_container,
+            locate=self._upper_of,
+            locate_volumes=self._declared_volumes_of,
         )
         self._can_keep_layers = False
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -406,11 +410,18 @@ class DockerDriver(NamedVolumes, KeepsLayers):
                 raise RuntimeDriverError(f"cannot remove {container_id[:12]}: {error.explanation}") from error
         self._inventory.changed(container_id, "destroy")
 
-    async def _upper_of(self, container_id: str) -> Path:
+    async def _inspect_existing(self, container_id: str) -> Mapping[str, Any]:
         attrs = await self._inventory.inspect(container_id)
         if attrs is None:
             raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="NotFound")
+        return attrs
+
+    async def _upper_of(self, container_id: str) -> Path:
+        attrs = await self._inspect_existing(container_id)
         return await asyncio.to_thread(upper_directories.upper_of, attrs, self._info)
+
+    async def _declared_volumes_of(self, container_id: str) -> Mapping[str, Path]:
+        return upper_directories.declared_volumes_of(await self._inspect_existing(container_id))
 
     async def container_status(self, container_id: str) -> ContainerStatus | None:
         """Describe the container."""
@@ -510,7 +521,10 @@ class DockerDriver(NamedVolumes, KeepsLayers):
         attrs = await self._inventory.inspect(container_id)
         if attrs is None:
             return ()
-        return await disk_use(self._engine, attrs, self._image_dir)
+        uses = await disk_use(self._engine, attrs, self._image_dir)
+        if self._kept.is_holder(container_id):
+            uses += await declared_volumes_use(attrs)
+        return uses
 
     async def _restore_oom_groups(self, containers: Sequence[Mapping[str, Any]]) -> None:
         self._oom_groups_at = self._clock.monotonic()

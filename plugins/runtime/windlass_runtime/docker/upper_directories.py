@@ -1,9 +1,10 @@
-"""Finds the directory of a container's writable layer, if Docker uses overlayfs and shares this process's files.
+"""Finds the directories of a container's own files, if Docker uses overlayfs and shares this process's files.
 
 The classic store `overlay2` reports it. With the containerd image store, containerd is queried.
 """
 
 import os
+import posixpath
 import re
 import subprocess
 from collections.abc import Mapping
@@ -32,6 +33,18 @@ def are_reachable(info: Mapping[str, Any]) -> bool:
 def upper_of(attrs: Mapping[str, Any], info: Mapping[str, Any]) -> Path:
     """Return a container's directory. Blocks. Raises RuntimeDriverError."""
     return Path(reported_upper(attrs) or _from_containerd(attrs["Id"], info))
+
+
+def declared_volumes_of(attrs: Mapping[str, Any]) -> dict[str, Path]:
+    """Return the directories that Docker has created for the image's `VOLUME`s, by their paths in the container."""
+    # A volume that the pod mounts is the user's, even if it is an anonymous one.
+    requested = {posixpath.normpath(mount["Target"]) for mount in attrs["HostConfig"].get("Mounts") or ()}
+    directories = {}
+    for mount in attrs.get("Mounts") or ():
+        path = posixpath.normpath(mount["Destination"])
+        if mount["Type"] == "volume" and mount.get("Driver") == "local" and mount["Source"] and path not in requested:
+            directories[path] = Path(mount["Source"])
+    return directories
 
 
 def _from_containerd(container_id: str, info: Mapping[str, Any]) -> str:

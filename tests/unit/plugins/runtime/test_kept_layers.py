@@ -68,6 +68,41 @@ class Runtime:
         return {path.parent: path.read_text() for path in self.root.rglob("data")}
 
 
+class RuntimeWithVolumes(Runtime):
+    """Each container also has the `VOLUME`s in `paths`, filled from its image."""
+
+    paths = ("/db", "/db/log")
+
+    def restart(self):
+        self.kept = KeptLayers(
+            self.root / "state", status=self.status, stop=self.stop, locate=self.locate, locate_volumes=self.volumes
+        )
+
+    def volume(self, name, path):
+        return self.root / "docker/volumes" / f"{name}{path.replace('/', '-')}" / "_data"
+
+    async def volumes(self, name):
+        if name not in self.states:
+            raise RuntimeDriverError("not found")
+        return {path: self.volume(name, path) for path in self.paths if self.volume(name, path).parent.exists()}
+
+    def create(self, name):
+        super().create(name)
+        for path in self.paths:
+            self.volume(name, path).mkdir(parents=True)
+            (self.volume(name, path) / "data").write_text("of the image")
+
+    async def run(self, name, text):
+        await super().run(name, text)
+        for path in self.paths:
+            (self.volume(name, path) / "data").write_text(text + path)
+
+    async def remove(self, name):
+        await super().remove(name)
+        for path in self.paths:
+            shutil.rmtree(self.volume(name, path).parent, ignore_errors=True)
+
+
 def crash_at(patch, step):
     """Let the step with this number among all renames, removals and records be the first that does not happen."""
     steps = itertools.count()
@@ -135,6 +170,82 @@ async def test_the_next_container_has_the_files_after_a_crash_at_any_step(
         if not has_crashed:
             break
     assert step >= 4
+
+
+VOLUME_DISKS = {
+    "one disk": DISKS["one disk"],
+    "Docker has its own": DISKS["Docker has its own"],
+    "volumes have their own": lambda source, target: ("volumes" in source.parts) != ("volumes" in target.parts),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("disks", VOLUME_DISKS)
+async def test_the_images_volumes_move_with_the_layer_after_a_crash_at_any_step(tmp_path, monkeypatch, disks):
+    separate_disks(monkeypatch, VOLUME_DISKS[disks])
+    monkeypatch.setattr(subprocess, "run", without_sync(subprocess.run))
+    for step in itertools.count():
+        runtime = RuntimeWithVolumes(tmp_path / str(step))
+        await runtime.run("first", "rows")
+        size = await runtime.kept.size("layer")
+        assert size == 3 * kept_layers.tree_bytes(runtime.upper("first"))
+        runtime.create("second")
+        has_crashed = False
+        with monkeypatch.context() as patch:
+            crash_at(patch, step)
+            try:
+                await runtime.give("second")
+            except CrashError:
+                has_crashed = True
+        runtime.restart()
+        await runtime.kept.relabel("layer", {"a": "b"})
+        await runtime.remove("first")
+        await runtime.remove("second")
+        assert await runtime.kept.size("layer") == size
+        runtime.create("third")
+        await runtime.give("third")
+        copies = runtime.copies()
+        assert copies[runtime.upper("third")] == "rows"
+        assert [copies[runtime.volume("third", path)] for path in runtime.paths] == ["rows/db", "rows/db/log"]
+        await runtime.kept.remove("layer")
+        assert runtime.copies() == {}
+        assert not (runtime.root / "docker" / kept_layers.OUTSIDE).exists()
+        if not has_crashed:
+            break
+    assert step >= 10
+
+
+async def test_a_volume_that_the_next_container_lacks_stays_until_the_layer_is_removed(tmp_path):
+    runtime = RuntimeWithVolumes(tmp_path)
+    await runtime.run("first", "old")
+    await runtime.remove("first")
+    runtime.paths = ("/db",)
+    await runtime.run("second", "new")
+    await runtime.remove("second")
+    assert sorted(runtime.copies().values()) == ["new", "new/db", "old/db/log"]
+    await runtime.kept.remove("layer")
+    assert runtime.copies() == {}
+
+
+async def test_a_missing_volume_or_holder_does_not_block_the_next_container(tmp_path):
+    runtime = RuntimeWithVolumes(tmp_path)
+    await runtime.run("first", "rows")
+    shutil.rmtree(runtime.volume("first", "/db/log"))
+    runtime.create("second")
+    await runtime.give("second")
+    assert [runtime.copies()[runtime.volume("second", path)] for path in runtime.paths] == ["rows/db", "of the image"]
+    del runtime.states["second"]  # as after `docker rm`
+    await runtime.run("third", "new")
+    assert runtime.kept.is_holder("third")
+
+
+def test_only_the_volumes_that_docker_has_added_belong_to_a_layer():
+    def mount(path, kind="volume", driver="local"):
+        return {"Type": kind, "Driver": driver, "Destination": path, "Source": f"/host{path}"}
+
+    mounts = [mount("/own"), mount("/users"), mount("/bound", "bind"), mount("/remote", driver="nfs")]
+    attrs = {"HostConfig": {"Mounts": [{"Target": "/users/"}]}, "Mounts": mounts}
+    assert upper_directories.declared_volumes_of(attrs) == {"/own": Path("/host/own")}
 
 
 def without_sync(run):

@@ -39,7 +39,8 @@ def _anonymous_volumes(draft: Draft) -> Iterator[Obj]:
             yield {"type": "volume", "target": path}
             continue
         # A Deployment's pods would share one claim, which corrupts what expects a volume of its own.
-        text = f"each replica has its own VOLUME {path}, which is lost with its container; to keep it, list a volume"
+        text = f"each replica has its own VOLUME {path}, which is lost when the service is recreated"
+        text += "; to keep it, list a volume"
         claim = anonymous_claim_name(draft, path)
         if claim in draft.project.facts.deployed.claims:
             text += f". The data of the single replica stays in the claim {claim}"

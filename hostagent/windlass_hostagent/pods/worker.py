@@ -95,7 +95,7 @@ class PodWorker:
         self._history.add_reported(pod)
         self._observer = Observer(context, probes, self._history, sandboxes)
         self._observed = PodObservation(sandboxes=sandboxes)
-        self._terminator = Terminator(context, context.layers.until_awaited if context.layers else None)
+        self._terminator = Terminator(context, self._until_drained if context.layers else None)
         self._starter = Starter(context, self._history, self._terminator)
         self._resizer = Resizer(context, pod, self._request_sync)
         self._generation: int = pod["metadata"].get("generation", 0)
@@ -352,6 +352,12 @@ class PodWorker:
             self._reporter.announce()
         halt.finish()
         return None
+
+    async def _until_drained(self, pod: Obj) -> None:
+        """Return when a Compose service need not wait for its requests any longer. A halted pod keeps getting them."""
+        assert self._context.layers is not None
+        if self._halt is None or not self._halt.is_requested:
+            await self._context.layers.until_awaited(pod)
 
     def _forget_aborted_halt(self) -> None:
         """Let the exits count of containers that have outlived a halt, because its agent was killed."""

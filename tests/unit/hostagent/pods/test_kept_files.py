@@ -191,3 +191,12 @@ async def test_a_restart_shortens_the_sleep_that_an_update_needs(node, files_id,
     await run(node, "new", owner="set-2", files_id=files_id)
     await change(node, "old", deletionTimestamp="2025-01-01T00:00:00Z", deletionGracePeriodSeconds=16)
     assert (node.api.stored("pods", "old") is not None) is is_running
+
+
+async def test_a_halt_skips_the_sleep_that_an_update_needs(node):
+    main = {"name": "main", "image": "app:1", "lifecycle": {"preStop": {"sleep": {"seconds": 6}}}}
+    await run(node, "web", containers=[main])
+    halting = asyncio.ensure_future(node.manager.halt("web", 30))
+    await node.advance(1)
+    assert halting.done()
+    assert await halting == []

@@ -171,6 +171,8 @@ class DiskGuard:
         """Delete the kept layers of a runaway writer. Those of one that was stopped in time may have a database."""
         if holding.is_mostly_kept(signal) and self._gauges(sample)[signal].is_nearly_full:
             await self._parts.reclaimer.remove_kept_layers(holding.kept_layers)
+            self._cause = f"{self._cause} {wording.KEPT_FILES_WERE_DELETED}"
+            self.message = f"{self._cause} {wording.remedy(holding)}"
 
     async def _measure(self, sample: NodeSample) -> Sequence[Holding]:
         """Measure the holdings, and enter them in the ledgers."""

@@ -13,6 +13,7 @@ TAINT = "node.kubernetes.io/disk-pressure"
 LARGE_SHARE = 0.25
 """A holding that is not to blame is named if it has this share of all that is used."""
 KEPT_FILES_DELETED = "Its files outside volumes are deleted if they leave the disk nearly full."
+KEPT_FILES_WERE_DELETED = "The node has deleted all of its files outside volumes."
 RECOVERED = "It has enough free space again, so the condition ends within 5 minutes."
 
 

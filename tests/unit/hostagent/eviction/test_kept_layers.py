@@ -44,6 +44,8 @@ async def test_a_layer_that_fills_the_disk_is_deleted_with_the_eviction():
     assert await node.check() == ["first"]
     assert "layer" not in node.own
     assert "Its files outside volumes are deleted" in node.causes["first"].message
+    await node.check()
+    assert "The node has deleted all of its files outside volumes. It has enough" in node.guard.message
 
 
 async def test_a_layer_stays_if_the_pod_has_filled_the_disk_otherwise():

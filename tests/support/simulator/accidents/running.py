@@ -86,8 +86,6 @@ class Scene:
         self._delete(f"{PODS}/{culprit.name}")
         if culprit.has_claim:
             self._delete(f"{CLAIMS}/{culprit.name}")
-        if culprit.variant == "full-server":  # the pod stays until its user has decided about the only copy of its file
-            self._machine.windlass("abandon-writes", culprit.name, "--node", self._machine.name, "--yes")
         retry(self._check_gone, culprit)
         self._check_unharmed()
         data = self._machine.windlass("exec", "witness", "--", "cat", "/claim/data", "/scratch/data")
@@ -108,6 +106,9 @@ class Scene:
 
     def _check_gone(self, culprit):
         self._check_unharmed()
+        # The pod stays until its user has decided about the only copy of its file. The node takes a while to report that.
+        if culprit.variant == "full-server" and "abandon-writes" in request(self._machine, "GET", DIAGNOSIS):
+            self._machine.windlass("abandon-writes", culprit.name, "--node", self._machine.name, "--yes", check=False)
         expect(culprit.name not in self._pods(), f"{culprit.name} is still there")
         for volume in get(self._machine, "/api/v1/persistentvolumes")["items"]:
             expect(volume["spec"]["claimRef"]["name"] != culprit.name, f"the volume of {culprit.name} is still there")

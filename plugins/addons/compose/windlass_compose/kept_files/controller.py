@@ -12,6 +12,7 @@ from windlass_compose.rollouts.pods import project_namespace
 from windlass_compose.rollouts.stopping import stop_pod
 from windlass_kinds.objects.kept_files import DISCARDED_PREFIX, FILES_ID, discarded_on, layers_on
 
+CONDITION_TAINTS = "node.kubernetes.io/"
 DISCARD_SECONDS = 5.0
 """How long a layer must be unwanted. A task runs again by being deleted and created, and caches lag."""
 
@@ -51,8 +52,10 @@ class KeptFilesController:
             patch = {"metadata": {"uid": pod["metadata"]["uid"], "annotations": {FILES_ID: files_id}}}
             with suppress(NotFoundError, ConflictError):
                 await self._context.client.patch(PODS, pod["metadata"]["name"], patch, namespace)
+        closed = {node["metadata"]["name"] for node in nodes if _takes_no_new_pods(node)}
         for pod in plan.predecessors():
-            await stop_pod(self._context.client, pod)
+            if pod["spec"].get("nodeName") not in closed:  # its successor could not start there
+                await stop_pod(self._context.client, pod)
         self._warn(namespace, plan)
         return await self._discard(namespace, nodes, plan)
 
@@ -88,6 +91,12 @@ class KeptFilesController:
                     await self._context.client.patch(NODES, name, patch)
         waits = (began + DISCARD_SECONDS - now for began in since.values())
         return min((seconds for seconds in waits if seconds > 0), default=None)
+
+
+def _takes_no_new_pods(node: Obj) -> bool:
+    """Return whether a node is cordoned or short of something. A service was placed despite any other taint."""
+    taints = node["spec"].get("taints") or ()
+    return any(taint["key"].startswith(CONDITION_TAINTS) for taint in taints)
 
 
 def _namespaces_on(node: Obj) -> set[str]:

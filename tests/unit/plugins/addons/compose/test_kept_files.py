@@ -67,7 +67,7 @@ class Project:
         owner = self.objects["replicasets"][name] = stored("ReplicaSet", name, self.deployment, spec={})
         pod = self.objects["pods"][name] = stored("Pod", name, owner, dict(self.template), spec={"nodeName": node})
         if has_layer:
-            found = self.objects["nodes"].setdefault(node, stored("Node", node))
+            found = self.objects["nodes"].setdefault(node, stored("Node", node, spec={}))
             layer = ReportedLayer(f"{name}-web", f"shop/{self.template[REVISION]}", self.id(), name, "")
             found["metadata"]["annotations"][KEPT_FILES] = encode_layers([*layers_on(found), layer])
         await self.controller.reconcile("shop")
@@ -165,6 +165,15 @@ async def test_a_restart_stops_the_old_pod_once_the_new_one_exists_and_an_update
     await project.add_pod("b", has_layer=False)
     await project.controller.reconcile("shop")
     assert [replica_set["spec"] for replica_set in project.objects["replicasets"].values()] == [old, {}]
+
+
+@pytest.mark.parametrize(("taint", "old"), [("node.kubernetes.io/disk-pressure", {}), ("gpu", {"replicas": 0})])
+async def test_the_old_pod_keeps_serving_while_its_node_takes_no_new_pods(project, taint, old):
+    project.objects["nodes"]["n1"]["spec"]["taints"] = [{"key": taint, "effect": "NoSchedule"}]
+    project.template[RESTARTED_AT] = "2"
+    await project.add_pod("b", has_layer=False)
+    await project.controller.reconcile("shop")
+    assert project.objects["replicasets"]["a"]["spec"] == old
 
 
 def test_the_next_run_of_a_task_has_the_files_of_the_last():

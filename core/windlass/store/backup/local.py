@@ -79,9 +79,10 @@ class LocalBackups:
     async def finish(self) -> None:
         """Save the last changes if that is quick, and release the directory."""
         try:
-            if self._counted_until is not None and self._took_seconds < STOP_SECONDS:
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(self.sync(), STOP_SECONDS)
+            if self._counted_until is not None:
+                await asyncio.wait_for(self.sync(), STOP_SECONDS)
+        except TimeoutError:
+            log.warning("local_backup_skipped", why=f"it would delay the stop by more than {STOP_SECONDS:g} s")
         finally:
             if self._lock is not None:
                 os.close(self._lock)

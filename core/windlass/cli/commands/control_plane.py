@@ -64,6 +64,7 @@ CREATED_ENTRIES = frozenset(
         ".state.db.lock",
         ".state.db.reserve",
         "state.key",
+        "store-backups",
         "admin.kubeconfig",
         "manager.kubeconfig",
         MARKER_FILE,

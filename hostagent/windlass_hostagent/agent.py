@@ -418,8 +418,9 @@ class HostAgent:
     def _start_layer_keeper(self, group: asyncio.TaskGroup) -> None:
         runtime = default_runtime(self.context.runtime)
         if isinstance(runtime, LayerKeeping):
-            self.context.layers = LayerKeeper(self.context, runtime, self.pods.pods)
-            group.create_task(self.context.layers.run(self.pods.adopted), name="kept-layers")
+            keeper = LayerKeeper(self.context, runtime, self.pods.pods)
+            self.context.layers = keeper
+            group.create_task(keeper.run(self.pods.adopted), name="kept-layers")
 
     def _start_presence(self, group: asyncio.TaskGroup, pods: Informer) -> None:
         context = self.context

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from windlass import Clock, Obj
 from windlass.plugin.interfaces.network import NetworkDriver
-from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
+from windlass.plugin.interfaces.runtime import ContainerStatus, Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.attachment import HeldContainers
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
@@ -29,7 +29,6 @@ from windlass_hostagent.pods.watching.watchers import ContainerWatchers
 
 if TYPE_CHECKING:
     from windlass.client import Client, EventRecorder, Informer
-    from windlass_hostagent.pods.kept_files.keeper import LayerKeeper
     from windlass_hostagent.pods.volumes.manager import VolumeManager
     from windlass_hostagent.policies.enforcer import PolicyEnforcer
 
@@ -52,6 +51,19 @@ def _list_of(spec: Obj, container: str) -> str:
             if other["name"] == container:
                 return name
     return "containers"
+
+
+class LayerSource(Protocol):
+    """What a pod needs of `windlass_hostagent.pods.kept_files.keeper.LayerKeeper`."""
+
+    async def before_start(self, pod: Obj, name: str, container_id: str, sandbox_id: str) -> None:
+        """Give a created container its layer."""
+
+    async def note(self, pod: Obj, containers: Sequence[ContainerStatus]) -> None:
+        """Record what was observed of a pod."""
+
+    async def until_awaited(self, pod: Obj) -> None:
+        """Return when another pod waits for the layers of a terminating one."""
 
 
 class ImageSource(Protocol):
@@ -166,7 +178,7 @@ class AgentContext:
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
     neighbours: dict[str, frozenset[tuple[str, str]]] = field(default_factory=dict)
     presence: PresenceSyncing | None = None
-    layers: "LayerKeeper | None" = None
+    layers: LayerSource | None = None
     held: HeldContainers = field(default_factory=HeldContainers)
     pauses: Pauses = field(default_factory=Pauses)
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)

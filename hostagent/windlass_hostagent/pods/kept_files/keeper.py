@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from windlass import ApiError, Obj, RuntimeDriverError
 from windlass.aio import wait_event
@@ -13,6 +12,7 @@ from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import KeptLayer, LayerKeeping
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pod_fields import is_terminal
+from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.kept_files.choice import (
     Choice,
     candidates_for,
@@ -25,9 +25,6 @@ from windlass_hostagent.pods.kept_files.choice import (
 from windlass_hostagent.pods.observation import PodObservation, has_started
 from windlass_hostagent.pods.steps.own_runtime import as_router
 from windlass_kinds.objects.kept_files import KEPT_FILES, discarded_on, encode_layers, files_id_of, group_of
-
-if TYPE_CHECKING:
-    from windlass_hostagent.pods.context import AgentContext
 
 POLL_SECONDS = 0.1
 DRAIN_SECONDS = 2.0
@@ -42,7 +39,7 @@ log = get_logger(__name__)
 class LayerKeeper:
     """The kept layers of the node's default runtime. `pods` returns the node's pods."""
 
-    def __init__(self, context: "AgentContext", runtime: LayerKeeping, pods: Callable[[], Sequence[Obj]]) -> None:
+    def __init__(self, context: AgentContext, runtime: LayerKeeping, pods: Callable[[], Sequence[Obj]]) -> None:
         self._context = context
         self._runtime = runtime
         self._pods = pods

@@ -18,7 +18,7 @@ ROOT = usage.ROOT
 PACKAGES = {"windlass", "windlass_kinds", *(module.partition(".")[0] for module in PLUGIN_MODULES)}
 MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects windlass_kinds.objects.* errors clock "
-    "logs aio tls commands documents operators typed plugin.apiserver plugin.formats plugin.reports plugin.traces "
+    "logs aio tls caches commands documents operators typed plugin.apiserver plugin.formats plugin.reports plugin.traces "
     "plugin.node_workers plugin.contexts admission.policy "
     "plugin.hostfs.* windlass_hostlib.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"

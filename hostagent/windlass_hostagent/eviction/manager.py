@@ -2,10 +2,10 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Protocol
 
 from windlass import Clock, Obj
 from windlass.logs import get_logger
-from windlass_hostagent.confinement.keeper import LimitKeeper
 from windlass_hostagent.eviction.evictor import Evictor, Fail, keep_checking
 from windlass_hostagent.eviction.pressure import DISK_PRESSURE, GracePeriods, Pressure
 from windlass_hostagent.eviction.ranking import PodUsage, eviction_message, has_storage_limit, limit_breach, rank
@@ -13,9 +13,19 @@ from windlass_hostagent.eviction.suspects import suspects, within_cgroup
 from windlass_hostagent.eviction.thresholds import CONDITIONS, Shortage, Threshold, shortages
 from windlass_hostagent.eviction.usage import pod_usage
 from windlass_hostagent.stats.collector import StatsCollector
-from windlass_hostagent.stats.sample import NodeSample
+from windlass_hostagent.stats.sample import MemorySample, NodeSample
 
 log = get_logger(__name__)
+
+
+class MemorySource(Protocol):
+    """What eviction needs of `windlass_hostagent.confinement.keeper.LimitKeeper`."""
+
+    def node_memory(self) -> MemorySample | None:
+        """Measure the memory that the pods draw on. Return None if no pod has a cgroup."""
+
+    async def memory_by_pod(self) -> dict[str, int]:
+        """Measure what each pod has that the kernel cannot reclaim, by uid."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +51,7 @@ class EvictionManager:
         clock: Clock,
         pods: Callable[[], Sequence[Obj]],
         fail: Fail,
-        limits: LimitKeeper | None = None,
+        limits: MemorySource | None = None,
     ) -> None:
         self._limits = limits
         self._collector = collector

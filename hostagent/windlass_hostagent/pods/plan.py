@@ -84,6 +84,18 @@ def spec_containers(pod: Obj) -> list[Obj]:
     return [*declared_containers(pod["spec"]), *(pod["spec"].get("ephemeralContainers") or ())]
 
 
+def containers_mounting(pod: Obj, volume: str, *, only_writers: bool = False) -> list[str]:
+    """Return the names of the containers that mount a volume."""
+    return [
+        container["name"]
+        for container in spec_containers(pod)
+        if any(
+            mount["name"] == volume and not (only_writers and mount.get("readOnly"))
+            for mount in container.get("volumeMounts") or ()
+        )
+    ]
+
+
 def spec_of(pod: Obj, name: str) -> Obj:
     """Return the definition of one container, empty when the pod has none of that name."""
     for container in spec_containers(pod):

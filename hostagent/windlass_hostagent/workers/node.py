@@ -15,23 +15,11 @@ from windlass_hostagent.pausing.pauses import freezer_file
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
-from windlass_hostagent.pods.plan import spec_containers
+from windlass_hostagent.pods.plan import containers_mounting
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.own_runtime import as_monitored
 from windlass_hostlib.docker_engine import DEFAULT_ENDPOINT
 from windlass_kinds.rules.claimed_volumes import claim_of
-
-
-def containers_mounting(pod: Obj, volume: str, *, only_writers: bool = False) -> list[str]:
-    """Return the names of the containers that mount a volume. Pure."""
-    return [
-        container["name"]
-        for container in spec_containers(pod)
-        if any(
-            mount["name"] == volume and not (only_writers and mount.get("readOnly"))
-            for mount in container.get("volumeMounts") or ()
-        )
-    ]
 
 
 def _docker_endpoint(context: AgentContext) -> str:

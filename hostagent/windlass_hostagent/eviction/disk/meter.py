@@ -20,11 +20,11 @@ from windlass_hostagent.eviction.disk.kept_layers import with_kept_layers
 from windlass_hostagent.eviction.ranking import STORAGE, requested
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_UID
+from windlass_hostagent.pods.plan import containers_mounting
 from windlass_hostagent.pods.steps.node_files import SIMULATED, written_bytes
 from windlass_hostagent.pods.volumes.records import VOLUMES
 from windlass_hostagent.pods.volumes.uses import CLAIMS, read_use
 from windlass_hostagent.stats.sample import NodeSample, read_filesystem
-from windlass_hostagent.workers.node import containers_mounting
 from windlass_hostlib.disk_use import DiskMeasuring, DiskUse, LocalData, LocalStoring
 from windlass_kinds.rules.volume_matching import claim_ref
 

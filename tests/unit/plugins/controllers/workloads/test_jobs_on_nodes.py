@@ -74,10 +74,11 @@ def test_parallelism_is_filled_and_pods_are_deleted_with_the_job(windlass_module
     cluster = windlass_module_cluster
     cluster.apply(job("wide", run_seconds=3600, completions=9, parallelism=3))
     assert cluster.wait_for("jobs", "wide", running(3), seconds=60)["status"]["active"] == 3
-    one, *_ = pods(cluster, "wide")
+    created = pods(cluster, "wide")
     cluster.delete("jobs", "wide")
     cluster.wait_for("jobs", "wide", lambda it: not it, seconds=60)
-    cluster.wait_for("pods", one["metadata"]["name"], lambda it: not it, seconds=120)
+    for pod in created:
+        cluster.wait_for("pods", pod["metadata"]["name"], lambda it: not it, seconds=120)
     assert pods(cluster, "wide") == []
 
 

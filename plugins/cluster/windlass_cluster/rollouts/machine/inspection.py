@@ -20,7 +20,7 @@ from windlass.errors import WindlassError
 from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.mistakes import name_mistakes
-from windlass_cluster.rollouts.upgrade.defaults import find_conflicts
+from windlass_cluster.rollouts.upgrade.defaults.conflicts import find_conflicts
 
 
 def main(result: str, config: str = "") -> None:

@@ -11,7 +11,8 @@ from windlass.cli.local.datadir import DataDir
 from windlass.config.cluster_plugins import FILE_VARIABLE
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts.machine import inspection
-from windlass_cluster.rollouts.upgrade import defaults
+from windlass_cluster.rollouts.upgrade.defaults import conflicts
+from windlass_cluster.rollouts.upgrade.defaults.survey import Survey, how_to_accept, name_objects
 
 CLUSTER = Cluster("sqlite", "hollow", 6443, "node1", "127.0.0.1", "")
 
@@ -26,15 +27,17 @@ def check(tmp_path, monkeypatch):
     )
     monkeypatch.setattr(inspection, "find_problems", lambda _manager: [])
 
-    def run(result=os.devnull, secret_watches=0, **options):
+    def run(result=os.devnull, secret_watches=0, running="0.6.0", **options):
         metrics = f"""# TYPE apiserver_longrunning_requests gauge
 apiserver_longrunning_requests{{resource="pods"}} 10
 apiserver_longrunning_requests{{resource="secrets"}} {secret_watches}
 # TYPE other gauge
 other 5000
 """
+        served = {"/version": {"gitVersion": f"v1.36.0+windlass.{running}"}}
         api = SimpleNamespace(fetch=lambda _path: (200, metrics.encode()), close=dict)
-        monkeypatch.setattr(defaults.Api, "of", lambda *_: api)
+        api.get = lambda path: served.get(path, {})
+        monkeypatch.setattr(conflicts.Api, "of", lambda *_: api)
         replace(CLUSTER, **options).save(data_dir)
         try:
             inspection.main(result)
@@ -61,3 +64,25 @@ def test_watches_beyond_the_limit_of_a_single_process_are_named(check):
 
 def test_a_change_of_plugins_is_not_checked(check, tmp_path):
     assert check(str(tmp_path / "result"), auto_runtime=True) == ""
+
+
+@pytest.mark.parametrize("running", ["0.7.0", "0.10.1"])
+def test_a_cluster_that_has_the_defaults_is_not_checked(check, running):
+    assert check(auto_runtime=True, running=running) == ""
+
+
+def service(name, accepted=""):
+    return {"metadata": {"name": name, "namespace": "shop", "annotations": {"windlass.dev/accept-defaults": accepted}}}
+
+
+def test_accepted_objects_are_not_reported():
+    items = [service("web"), service("db", "0.7.0"), service("old", "0.6.0")]
+    survey = Survey(CLUSTER, None, SimpleNamespace(get=lambda _path: {"items": items}))
+    assert name_objects("service", survey.objects("/api/v1/services")) == "service shop/web, shop/old"
+    assert how_to_accept("service", items[0]) == (
+        "`kubectl annotate -n shop service web windlass.dev/accept-defaults=0.7.0`"
+    )
+
+
+def test_long_lists_of_objects_are_cut():
+    assert name_objects("service", [service(f"s{n}") for n in range(12)]).endswith("shop/s9 and 2 more")

@@ -1,28 +1,20 @@
-"""Finds what this release's defaults would stop on a machine that still runs the previous release.
-
-The previous release carries out the upgrade, and cannot know these defaults. So `machine.inspection` calls this module
-from the unpacked release, before any machine switches.
-"""
+"""Checks the machine's own processes: unrequested simulation, and the watches of `--single-process`."""
 
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import closing
 
 from prometheus_client.parser import text_string_to_metric_families
 
 from windlass.api.config import SHARED_WATCHES
-from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import Api
-from windlass_cluster.cluster import Cluster
+from windlass_cluster.rollouts.upgrade.defaults.survey import Survey
 
 MAX_LISTED = 3
 
 
-def find_conflicts(data_dir: DataDir) -> Iterator[str]:
-    """Yield each thing that would stop working, with its remedy. Blocks. Raises WindlassError."""
-    cluster = Cluster.load(data_dir)
-    if cluster is None:
-        return
+def find(survey: Survey) -> Iterator[str]:
+    """Yield why a process would not start, or would reject its clients."""
+    cluster = survey.cluster
     if cluster.runtime == "hollow" and cluster.auto_runtime:
         command = "join" if cluster.joined else "up"
         yield (
@@ -30,7 +22,7 @@ def find_conflicts(data_dir: DataDir) -> Iterator[str]:
             f"Run `windlass down` there, and then `windlass {command}` with sudo, or with `--runtime hollow`"
         )
     if cluster.single_process:
-        watches = _open_watches(cluster, data_dir)
+        watches = _open_watches(survey.api)
         if watches.total() > SHARED_WATCHES:
             largest = ", ".join(f"{count} of {resource}" for resource, count in watches.most_common(MAX_LISTED))
             yield (
@@ -39,10 +31,9 @@ def find_conflicts(data_dir: DataDir) -> Iterator[str]:
             )
 
 
-def _open_watches(cluster: Cluster, data_dir: DataDir) -> Counter[str]:
+def _open_watches(api: Api) -> Counter[str]:
     """Count them by resource. An API server that does not respond has none."""
-    with closing(Api.of(cluster, data_dir)) as api:
-        code, body = api.fetch("/metrics")
+    code, body = api.fetch("/metrics")
     watches = Counter[str]()
     for family in text_string_to_metric_families(body.decode() if code == 200 else ""):
         if family.name == "apiserver_longrunning_requests":

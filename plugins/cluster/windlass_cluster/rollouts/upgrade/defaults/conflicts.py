@@ -1,0 +1,35 @@
+"""Runs the checks of new defaults on one machine."""
+
+from collections.abc import Callable, Iterator
+from contextlib import closing
+
+from packaging.version import Version
+
+from windlass.cli.local.datadir import DataDir
+from windlass_cluster.api import Api
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.rollouts.upgrade.defaults import servers
+from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
+
+CHECKS: list[Callable[[Survey], Iterator[str]]] = [
+    servers.find,
+]
+
+
+def find_conflicts(data_dir: DataDir) -> Iterator[str]:
+    """Yield each thing that would stop working, with its remedy. Blocks. Raises WindlassError."""
+    cluster = Cluster.load(data_dir)
+    if cluster is None:
+        return
+    with closing(Api.of(cluster, data_dir)) as api:
+        if _has_defaults(api):
+            return
+        survey = Survey(cluster, data_dir, api)
+        for check in CHECKS:
+            yield from check(survey)
+
+
+def _has_defaults(api: Api) -> bool:
+    """Return whether the running release has these defaults, so that a restart or an upgrade changes nothing."""
+    _, _, running = api.get("/version").get("gitVersion", "").partition("+windlass.")
+    return bool(running) and Version(running) >= Version(RELEASE)

@@ -15,10 +15,13 @@ from typing import NoReturn
 import pytest
 
 from tests.support.browser import find_chromium
+from tests.support.repository import ROOT
 from windlass.plugin.hostfs.privileges import Ability, lacking
 from windlass.testing.dockerd import busybox_path
 
-PRIVILEGED_MARKERS = ("root", "docker", "containerd", "cni", "wireguard", "apt", "debootstrap", "sshd", "systemd")
+PRIVILEGED_MARKERS = (
+    "root", "docker", "containerd", "cni", "wireguard", "apt", "debootstrap", "sshd", "systemd", "firewalls",
+)  # fmt: skip
 """Their tests need all the privileges of a node."""
 IS_CI = os.environ.get("CI") == "true"
 NOT_APPLICABLE = "does not apply"
@@ -91,6 +94,12 @@ def _lacks_dbus() -> str:
     return "" if shutil.which("dbus-daemon") else "needs dbus-daemon (Debian package dbus)"
 
 
+def _lacks_firewalls() -> str:
+    if not (ROOT / "build/firewalls").is_dir():
+        return "needs ufw and firewalld in build/firewalls: run `.ci/setup firewalls`"
+    return _lacks_dbus()
+
+
 def _lacks_nginx() -> str:
     return "" if shutil.which("nginx") or Path("/usr/sbin/nginx").exists() else "needs Debian package nginx"
 
@@ -149,6 +158,7 @@ NEEDS: dict[str, Callable[[], str]] = {
     "kubectl": _lacks_kubectl,
     "busybox": _lacks_busybox,
     "dbus": _lacks_dbus,
+    "firewalls": _lacks_firewalls,
     "apt": _lacks_apt,
     "debootstrap": _lacks_debootstrap,
     "nginx": _lacks_nginx,

@@ -1,4 +1,4 @@
-"""The patterns of `.gitignore` and `.dockerignore`. A path is the tuple of its names. Pure.
+"""The patterns of `.dockerignore`, and those of git for a machine without git. A path is the tuple of its names.
 
 dulwich reads git's patterns. It matches one against a single path, as git does. pathspec also matches the parents, so
 that `!config/` in a nested file would bring back the `*.pem` in that directory.
@@ -10,22 +10,27 @@ import io
 import os
 import posixpath
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 
 from dulwich.ignore import Pattern, read_ignore_patterns
 from dulwich.wildmatch import MalformedPattern
 
 Parts = tuple[str, ...]
 ANY_DEPTH = "**"
+MAX_IGNORE_BYTES = 100 << 20
+"""Git skips a larger file."""
 CLASSES = {"alpha": "a-zA-Z", "digit": "0-9", "alnum": "a-zA-Z0-9", "lower": "a-z", "upper": "A-Z", "space": " \t"}
 
 
-class GitRules:
+class _GitPatterns:
     """A `.gitignore` in a directory that is `depth` levels below the root of the repository."""
 
-    def __init__(self, content: bytes, depth: int) -> None:
+    def __init__(self, file: Path, depth: int) -> None:
+        is_read = file.is_file() and file.stat().st_size <= MAX_IGNORE_BYTES
+        content = file.read_bytes() if is_read else b""
         self._depth = depth
         self._patterns: list[Pattern] = []
         for line in read_ignore_patterns(io.BytesIO(content.removeprefix(codecs.BOM_UTF8))):
@@ -39,10 +44,32 @@ class GitRules:
         return next((found.is_exclude for found in reversed(self._patterns) if found.matches(name, is_directory)), None)
 
 
-def is_ignored_by_git(files: Sequence[GitRules], path: Parts, *, is_directory: bool) -> bool:
-    """Return whether a path is ignored by the files of its parents, of which the last takes precedence."""
-    decisions = (rules.decide(path, is_directory=is_directory) for rules in reversed(files))
-    return next((decision for decision in decisions if decision is not None), False)
+class IgnoreFiles:
+    """The ignore files that git reads by default for the work tree at `top`. The calls block."""
+
+    def __init__(self, top: Path, global_file: Path) -> None:
+        self._top = top
+        self._outer = [_GitPatterns(global_file, 0), _GitPatterns(top / ".git/info/exclude", 0)]
+        self._by_directory: dict[Parts, list[_GitPatterns]] = {}
+
+    def is_ignored(self, path: Path) -> bool:
+        """Return whether a path, or a directory above it, is ignored."""
+        parts = path.relative_to(self._top).parts
+        if any(self._matches(parts[:depth], is_directory=True) for depth in range(1, len(parts))):
+            return True
+        return self._matches(parts, is_directory=path.is_dir() and not path.is_symlink())
+
+    def _matches(self, path: Parts, *, is_directory: bool) -> bool:
+        decisions = (file.decide(path, is_directory=is_directory) for file in reversed(self._files(path[:-1])))
+        return next((decision for decision in decisions if decision is not None), False)
+
+    def _files(self, directory: Parts) -> list[_GitPatterns]:
+        """Return the files that apply in a directory, of which the last takes precedence."""
+        if directory not in self._by_directory:
+            outer = self._files(directory[:-1]) if directory else self._outer
+            own = self._top.joinpath(*directory, ".gitignore")
+            self._by_directory[directory] = outer if own.is_symlink() else [*outer, _GitPatterns(own, len(directory))]
+        return self._by_directory[directory]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,12 +4,13 @@ import codecs
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from windlass_images.building.errors import BuildError, Report
-from windlass_images.building.ignoring import DockerRules, GitRules, Parts, is_ignored_by_git
+from windlass_images.building.ignoring import DockerRules, Parts
 from windlass_images.building.layers import Directory, Link, Member
+from windlass_images.building.repositories import GitRules, Ignoring, is_work_tree
 
 MAX_FILES = 200_000
 MAX_BYTES = 2 << 30
@@ -45,24 +46,19 @@ def select_files(
     """Return the members of the code layer by their paths in `root`, which is resolved.
 
     The files and directories in `excluded` are left out under every name that they have. With `only`, so is everything
-    else in `root`. Without `ignores`, `.gitignore` and `.dockerignore` have no effect.
+    else in `root`. Without `ignores`, git's ignore files and `.dockerignore` have no effect.
     """
-    prefix: Parts = ()
-    outer_rules: list[GitRules] = []
-    if ignores:
-        prefix, outer_rules = _enclosing_rules(root, report)
-    walk = _Walk(root, prefix, excluded, report, ignores=ignores)
-    return dict(walk.members_of((), outer_rules, only))
+    with ExitStack() as stack:
+        git = GitRules(stack, report) if ignores else None
+        walk = _Walk(root, excluded, report, git)
+        return dict(walk.members_of((), git.around(root) if git else [], only))
 
 
-def _read_gitignore(directory: Path, report: Report) -> bytes:
-    """Return the content of a directory's `.gitignore`, unless git would not use it."""
+def _check_gitignore(directory: Path, report: Report) -> None:
+    """Report a `.gitignore` that git does not use."""
     path = directory / ".gitignore"
-    content = _read_bytes(path)
-    if path.is_symlink() or content.startswith(UTF16_MARKS):
+    if path.is_symlink() or _read_bytes(path).startswith(UTF16_MARKS):
         report(f"warning: {path} has no effect, as in git; make it a regular file in UTF-8")
-        return b""
-    return content
 
 
 def _identities(paths: Collection[Path]) -> Iterator[tuple[int, int]]:
@@ -73,45 +69,33 @@ def _identities(paths: Collection[Path]) -> Iterator[tuple[int, int]]:
             yield status.st_dev, status.st_ino
 
 
-def _enclosing_rules(root: Path, report: Report) -> tuple[Parts, list[GitRules]]:
-    """Return the project's path in its repository, and the rules of the directories above it."""
-    repository = next((directory for directory in (root, *root.parents) if (directory / ".git").exists()), root)
-    prefix = root.relative_to(repository).parts
-    rules = [GitRules(_read_bytes(repository / ".git/info/exclude"), 0)]
-    for depth in range(len(prefix)):
-        rules.append(GitRules(_read_gitignore(repository.joinpath(*prefix[:depth]), report), depth))
-        if is_ignored_by_git(rules, prefix[: depth + 1], is_directory=True):
-            report(f"warning: the repository {repository} ignores {root}, so only the project's own ignore files apply")
-            return (), []
-    return prefix, rules
-
-
 class _Walk:
     """One pass over a project. It never enters a symlink."""
 
-    def __init__(self, root: Path, prefix: Parts, excluded: Collection[Path], report: Report, *, ignores: bool) -> None:
+    def __init__(self, root: Path, excluded: Collection[Path], report: Report, git: GitRules | None) -> None:
         self._root = root
-        self._prefix = prefix
         self._excluded = set(_identities(excluded))
         self._report = report
-        self._ignores = ignores
-        self._docker = DockerRules(read_text(root / ".dockerignore") if ignores else "")
+        self._git = git
+        self._docker = DockerRules(read_text(root / ".dockerignore") if git else "")
         self._file_count = 0
         self._total_bytes = 0
 
     def members_of(
-        self, parent: Parts, outer_rules: Sequence[GitRules], only: Collection[str] = ()
+        self, parent: Parts, rules: Sequence[Ignoring], only: Collection[str] = ()
     ) -> Iterator[tuple[str, Member]]:
         directory = self._root.joinpath(*parent)
         if len(parent) > MAX_DEPTH:
             raise BuildError(f"{directory} is more than {MAX_DEPTH} levels deep; add it to .dockerignore")
-        own = _read_gitignore(directory, self._report) if self._ignores else b""
-        rules = [*outer_rules, GitRules(own, len(self._prefix) + len(parent))] if own else outer_rules
+        if self._git:
+            _check_gitignore(directory, self._report)
+            if parent and is_work_tree(directory):
+                rules = [*rules, *self._git.of(directory)]
         with os.scandir(directory) as listing:
             entries = [entry for entry in listing if not only or entry.name in only]
         for entry in entries:
             path = (*parent, entry.name)
-            if self._is_left_out(entry, path, rules):
+            if self._is_left_out(entry, rules):
                 continue
             is_wanted = not self._docker.is_ignored(path)
             member = self._member(entry) if is_wanted else None
@@ -120,13 +104,13 @@ class _Walk:
             if entry.is_dir(follow_symlinks=False) and (is_wanted or self._docker.has_exception_below(path)):
                 yield from self.members_of(path, rules)
 
-    def _is_left_out(self, entry: os.DirEntry[str], path: Parts, rules: Sequence[GitRules]) -> bool:
+    def _is_left_out(self, entry: os.DirEntry[str], rules: Sequence[Ignoring]) -> bool:
         """Return whether an entry is excluded together with everything in it."""
         is_directory = entry.is_dir(follow_symlinks=False)
         status = os.lstat(entry)
         if NEVER.fullmatch(entry.name) or (status.st_dev, status.st_ino) in self._excluded:
             return True
-        if is_ignored_by_git(rules, self._prefix + path, is_directory=is_directory):
+        if any(one.is_ignored(Path(entry.path)) for one in rules):
             return True
         return is_directory and any(os.path.lexists(Path(entry.path, name)) for name in ENVIRONMENT_MARKERS)
 

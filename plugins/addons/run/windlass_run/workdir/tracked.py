@@ -30,7 +30,7 @@ def tracked_but_unsent(directory: Path, sent: Collection[str], hidden: Sequence[
 
 def ignored_and_unsent(directory: Path, sent: Collection[str], hidden: Sequence[Path]) -> list[Path]:
     """Work like `tracked_but_unsent` for the files and directories that git ignores."""
-    names = _list_files(directory, "--others", "--directory", *IGNORED)
+    names = _list_files(directory, "--others", "--directory", "--ignored", "--exclude-standard")
     for name in names:  # the list grows meanwhile
         path = directory / name
         if name in sent and is_directory(path):  # it has earlier results, and may have other files too

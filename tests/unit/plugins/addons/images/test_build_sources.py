@@ -60,7 +60,7 @@ def random_gitignore(choices):
 
 
 @pytest.mark.git
-def test_nested_and_enclosing_gitignore_files_select_what_git_does(tmp_path):
+def test_nested_and_enclosing_gitignore_files_select_what_git_does(tmp_path, monkeypatch):
     root = write_files(tmp_path / "p", {folder + name: "" for folder in FOLDERS for name in NAMES})
     git = ["git", "-c", "core.excludesFile=/dev/null", "-c", "core.ignoreCase=false"]
     subprocess.run([*git, "init", "-q", tmp_path], check=True)
@@ -71,7 +71,11 @@ def test_nested_and_enclosing_gitignore_files_select_what_git_does(tmp_path):
         rules[".gitignore"] += "\n!/p"
         write_files(tmp_path, rules)
         listed = subprocess.check_output([*git, "ls-files", "-z", "--others", "--exclude-standard"], cwd=root).decode()
-        assert selected(root) == {name for name in listed.split("\0") if name and not name.endswith("ignore")}, rules
+        expected = {name for name in listed.split("\0") if name and not name.endswith("ignore")}
+        assert selected(root) == expected, rules
+        with monkeypatch.context() as without_git:
+            without_git.setenv("PATH", "/nonexistent")
+            assert selected(root) == expected, rules
 
 
 def test_a_gitignore_that_git_would_not_read_is_reported(tmp_path):
@@ -89,7 +93,7 @@ def test_a_project_that_its_repository_ignores_is_not_empty(tmp_path):
     )
     warnings = []
     assert selected(tmp_path / "p", warnings) == {"app.py"}
-    assert "only the project's own ignore files apply" in warnings[0]
+    assert "only the project's own ignore files apply" in warnings[-1]
 
 
 @pytest.mark.parametrize(

@@ -31,12 +31,7 @@ async def gather_facts(project: Project, request: FormatRequest, namespace: str)
         if name not in project.model["services"]:
             raise ComposeError(f"rerun: the project has no service {name}")
     if request.client is None:
-        return Facts(
-            is_preliminary=True,
-            traefik=BOOLEANS[option],
-            retranslated=retranslated,
-            is_blind=not request.is_local,
-        )
+        return Facts(is_preliminary=True, traefik=BOOLEANS[option])
     deployed = await read_deployed(request.client, namespace, project.model["name"])
     used = {storage.node for storage in deployed.storage.values()} | set(map(deployed.node_of, deployed.claims))
     node = await find_node(request.client, namespace, used)

@@ -3,9 +3,11 @@
 A deployed service is translated by the rules that it was deployed with. If that gives the revision that it runs, it is
 unchanged and keeps those rules. Otherwise it is replaced in any case, and gets the latest ones. Comparing results
 instead of files means that no input can be overlooked, such as a moved tag or an edited secret.
+
+The API server does not read what is deployed, so a file that is posted to it always gets the latest rules.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted
@@ -16,13 +18,11 @@ from windlass_compose.translation.inputs import LATEST_EDITION, Edition, Facts
 from windlass_compose.translation.succession import revision_of
 
 
-def earlier_editions(services: Iterable[str], facts: Facts) -> dict[str, Edition]:
+def earlier_editions(facts: Facts) -> dict[str, Edition]:
     """Return the editions other than the latest that services may keep, by object name."""
     if "*" in facts.retranslated:
         return {}
     requested = set(map(object_name, facts.retranslated))
-    if facts.is_blind:
-        return dict.fromkeys(set(map(object_name, services)) - requested, Edition.V0_4)
     editions: dict[str, Edition] = {}
     for workload in _deployed(facts):
         members = services_of(workload)
@@ -34,8 +34,6 @@ def earlier_editions(services: Iterable[str], facts: Facts) -> dict[str, Edition
 
 def changed_services(workloads: Sequence[Obj], facts: Facts) -> set[str]:
     """Return the object names of the services whose containers these workloads are known to replace."""
-    if facts.is_blind:
-        return set()
     revisions = set(map(revision_of, _deployed(facts)))
     changed = (workload for workload in workloads if annotations_of(workload)[REVISION] not in revisions)
     return {service for workload in changed for service in services_of(workload)}

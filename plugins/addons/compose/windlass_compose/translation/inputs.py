@@ -212,8 +212,6 @@ class Facts:
     """The services that get the latest edition even if they are unchanged, or `*`."""
     wants_spares: bool = False
     """New read-only paths of the project get spare copies."""
-    is_blind: bool = False
-    """The manifests will be applied, but what is deployed cannot be read, as in the API server."""
     limits_labels: bool = False
     """The project sets SELinux labels, and the namespace's Pod Security allows only those of `baseline`."""
 

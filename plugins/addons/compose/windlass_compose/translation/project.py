@@ -56,7 +56,7 @@ def translate(
     built. Without `local`, a key that needs the user's files or variables is rejected. Raises TranslationError.
     """
     facts = facts or Facts()
-    editions = earlier_editions(model.get("services") or (), facts)
+    editions = earlier_editions(facts)
     # A service keeps the rules of its earlier edition only while it is unchanged. Moving one to the latest rules can
     # change others, so repeat until none moves.
     while True:

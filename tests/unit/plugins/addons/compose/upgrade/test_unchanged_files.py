@@ -35,10 +35,10 @@ class Recorded:
             (parse_record(obj) for obj in objects if obj["metadata"]["name"] == f"{name}--storage"), {}
         )
 
-    def apply(self, **facts):
+    def apply(self, *, is_posted=False, **facts):
         """Return the services that get another revision."""
         before = self._revisions()
-        deployed = Deployed() if facts.get("is_blind") else Deployed(self._workloads, self._claims, self._storage)
+        deployed = Deployed() if is_posted else Deployed(self._workloads, self._claims, self._storage)
         self._workloads = [obj for obj in manifests_of(*self._arguments, deployed, **facts) if obj["kind"] in WORKLOADS]
         return {service for service, _ in before.items() ^ self._revisions().items()}
 
@@ -85,10 +85,11 @@ def test_the_latest_edition_can_be_requested(name, requested, labelled, tmp_path
     assert project.apply() == set()
 
 
-def test_the_api_server_keeps_the_first_edition_unless_requested(tmp_path):
+def test_a_posted_file_gets_the_latest_edition_which_replaces_only_labelled_services_once(tmp_path):
     project = Recorded("0.4.0", "process", tmp_path)
-    assert project.apply(is_blind=True) == set()
-    assert project.apply(is_blind=True, retranslated=["follower"]) == {"follower"}
+    assert project.apply(is_posted=True) == {"labelled", "follower"}
+    assert project.labelled() == {"labelled", "follower"}
+    assert project.apply(is_posted=True) == set()
 
 
 @pytest.mark.long

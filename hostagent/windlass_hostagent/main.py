@@ -60,7 +60,6 @@ from windlass_hostagent.unbuilt import UnbuiltDriver, build_or_placeholder, buil
 from windlass_hostlib.node_claims import own_claim
 
 DEFAULT_MANIFESTS = "manifests"
-HAD_EXTRA_RUNTIMES = "had-extra-runtimes"
 PROCESS = "hostagent"
 PLUGIN = "windlass-hostagent"
 VOLUMES = hookspecs.register_volume_drivers
@@ -417,19 +416,6 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
     )
 
 
-def with_handler_rules(options: PodOptions, config: AgentConfig, plugins: PluginManager) -> PodOptions:
-    """Reject unknown handlers on a node that has or had extra runtimes, and record that it has some."""
-    # The file outlives a cleanup, because the pods that selected a removed runtime return at the next start.
-    marker = config.data_dir / HAD_EXTRA_RUNTIMES
-    has_extras = bool(_extra_runtimes(config, plugins))
-    if has_extras:
-        try:
-            marker.touch()
-        except OSError as error:  # a full disk must not keep the agent from starting
-            log.warning("extra_runtimes_not_noted", error=str(error))
-    return replace(options, strict_handlers=has_extras or marker.exists())
-
-
 def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> HostAgent:
     """Build the agent and its drivers. Raises ConfigError and PluginError."""
     tls = (config.tls_cert, config.tls_key, config.client_ca)
@@ -463,7 +449,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         lease_seconds=plugins.section(PLUGIN).get("node_grace_period_seconds", DURATION_SECONDS),
         probe_nodes=plugins.section(PLUGIN).get("probe_nodes", True),
         maintenance=maintenance_settings(config),
-        pod_options=with_handler_rules(options, config, plugins),
+        pod_options=options,
         proxy=only_driver(hookspecs.register_service_proxies, config.proxy, build_proxy),
         policies=only_driver(hookspecs.register_policy_drivers, config.network_policies, build_policies),
         degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),

@@ -32,7 +32,6 @@ class PodOptions:
     `max_parallel_starts` limits the pods that start at a time, and also removals and status updates; 0 means no limit.
     `max_restart_seconds` is the longest back-off of a crashing container.
     With `verify_pull_credentials`, an image that was pulled with a Secret is only for pods that can pull it.
-    With `strict_handlers`, a pod does not start if the runtime would ignore its handler.
     """
 
     dns: ClusterDns = field(default_factory=ClusterDns)
@@ -52,4 +51,3 @@ class PodOptions:
     max_parallel_starts: int = MIN_PARALLEL_STARTS
     max_restart_seconds: float = MAX_SECONDS
     verify_pull_credentials: bool = False
-    strict_handlers: bool = False

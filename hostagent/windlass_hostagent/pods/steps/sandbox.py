@@ -87,16 +87,15 @@ async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
 def _check_handler(context: AgentContext, handler: str) -> None:
     """Raise UnsupportedError if a pod would run in another runtime than the one that it selects.
 
-    Earlier releases ran any handler, so a node that has never had extra runtimes only records `NotEnforced`.
+    Only a new sandbox is checked, so a pod that already runs is not stopped.
     """
     if handler == context.runtime_name or not context.features.ignores(handler):
         return
-    if context.options.strict_handlers:
-        served = ", ".join([context.runtime_name, *extra_runtimes(context.runtime)])
-        raise UnsupportedError(
-            f"node {context.node_name} does not serve the handler {handler}, only {served}; "
-            "correct the pod's RuntimeClass, or add the runtime to the node's extra_runtimes"
-        )
+    served = ", ".join([context.runtime_name, *extra_runtimes(context.runtime)])
+    raise UnsupportedError(
+        f"node {context.node_name} does not serve the handler {handler}, only {served}; "
+        "correct the pod's RuntimeClass, or add the runtime to the node's extra_runtimes"
+    )
 
 
 def _check_support(context: AgentContext, pod: Obj, handler: str) -> None:

@@ -96,18 +96,13 @@ async def test_a_pod_and_its_image_are_in_the_runtime_of_its_class(boxes, tmp_pa
 
 
 @pytest.mark.parametrize(
-    ("handler", "options", "phase", "warning"),
-    [
-        ("oci", {}, "Running", "does not enforce: runtimeClassName"),
-        ("ocii", {"strict_handlers": True}, "Pending", "does not serve the handler ocii, only process;"),
-        ("process", {"strict_handlers": True}, "Running", ""),
-    ],
+    ("handler", "phase", "warning"),
+    [("oci", "Pending", "does not serve the handler oci, only process;"), ("process", "Running", "")],
 )
-async def test_a_handler_that_the_runtime_ignores(boxes, tmp_path, handler, options, phase, warning):
+async def test_a_handler_that_the_runtime_ignores(boxes, tmp_path, handler, phase, warning):
     node = boxes()
     node.context.runtime_name = "process"
     node.context.data_dir = tmp_path
-    node.context.options = replace(node.context.options, **options)
     node.context.fetch = returning({"handler": handler})
     enforced = frozenset(Restriction) - {Restriction.RUNTIME_HANDLER}
     node.runtime.runtime_features = returning({"": RuntimeFeatures(enforces=enforced)})
@@ -116,6 +111,20 @@ async def test_a_handler_that_the_runtime_ignores(boxes, tmp_path, handler, opti
     texts = [text for _, reason, text in node.recorder.events if reason in ("NotEnforced", "FailedCreatePodSandBox")]
     assert bool(texts) == bool(warning)
     assert all(warning in text for text in texts)
+
+
+async def test_a_running_pod_with_an_ignored_handler_restarts_its_container(boxes):
+    node = boxes()
+    node.context.fetch = returning({"handler": "oci"})
+    await run(node, make_pod(runtimeClassName="mine"))
+    node.runtime.runtime_features = returning({"": RuntimeFeatures(enforces=frozenset())})
+    await node.context.features.refresh(node.runtime)
+    assert node.context.features.ignores("oci")
+    [container] = await node.runtime.list_containers({})
+    await node.runtime.stop_container(container.id, 0)
+    await node.advance(15)
+    [status] = node.api.stored("pods", "web")["status"]["containerStatuses"]
+    assert (status["restartCount"], list(status["state"])) == (1, ["running"])
 
 
 async def test_a_missing_feature_is_reported_for_the_extra_runtime(boxes):
@@ -195,16 +204,6 @@ async def test_an_extra_runtime_stays_until_the_cleanup(tmp_path):
     assert list(router.extras) == ["hollow"]
     assert "The runtime hollow is no longer in extra_runtimes" in (await router.degradations())[-1].message
     assert LastStart(config).config.runtime == "process"
-
-
-@pytest.mark.long
-def test_a_node_remembers_that_it_had_extra_runtimes(tmp_path):
-    file = tmp_path / "windlass.toml"
-    config = main.AgentConfig(None, tmp_path, runtime="process", config_file=file)
-    for names, is_strict in (([], False), (["hollow"], True), ([], True)):
-        file.write_text(f"[plugins.config.windlass-hostagent]\nextra_runtimes = {names}\n")
-        options = main.with_handler_rules(main.pod_options(config), config, main.load_plugins(config))
-        assert options.strict_handlers is is_strict
 
 
 @pytest.mark.long

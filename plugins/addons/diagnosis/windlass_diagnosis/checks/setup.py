@@ -1,5 +1,6 @@
 """Failures between scheduling and a container's start: volumes, the pod's network, and the container's settings."""
 
+import re
 from collections.abc import Sequence
 
 from windlass import Obj
@@ -16,6 +17,8 @@ SETUP_SECONDS = 10.0
 """A first attempt often fails while a volume is being attached or the node's network comes up."""
 STARTING = ("", "ContainerCreating", "PodInitializing")
 FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
+UNKNOWN_HANDLER = re.compile(r"does not serve the handler|no runtime for |unknown (or invalid )?runtime", re.IGNORECASE)
+"""The words of the host agent, of containerd and of Docker."""
 
 
 async def stuck(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
@@ -55,6 +58,10 @@ async def _failures(pod: Obj, containers: Sequence[Container], cluster: ClusterR
 
 def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
     evidence = [f"pod {pod['metadata']['name']} on node {pod['spec']['nodeName']}: {message}"]
+    if reason == "FailedCreatePodSandBox" and UNKNOWN_HANDLER.search(message):
+        cause = f"The node does not have the runtime of its RuntimeClass {pod['spec'].get('runtimeClassName')}."
+        fix = "Correct the class's `handler`, or add that runtime to the node."
+        return Problem("UnknownRuntimeHandler", cause, fix, evidence)
     if reason == "FailedCreatePodSandBox":
         fix = "Run `windlass doctor` on that node, and read `logs/hostagent.log` in its data directory."
         cause = "The node cannot set up the pod's sandbox or network."

@@ -28,7 +28,7 @@ LOST = {"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}}
 RUNNING = {"running": {"startedAt": ago(5)}}
 
 
-async def explain(*states, unready_seconds=60, event_seconds=5, reason="FailedMount"):
+async def explain(*states, unready_seconds=60, event_seconds=5, reason="FailedMount", message=MISSING):
     names = [f"c{number}" for number in range(len(states))]
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data-db-0"}}
     spec = {"nodeName": "a", "containers": [{"name": name} for name in names], "volumes": [volume]}
@@ -38,7 +38,7 @@ async def explain(*states, unready_seconds=60, event_seconds=5, reason="FailedMo
     }
     pod = core("Pod", "db-0", {"namespace": "shop", "creationTimestamp": ago(3600)}, spec=spec, status=status)
     cluster = ClusterReader(None, CLOCK)
-    event = {"reason": reason, "message": MISSING, "lastTimestamp": ago(event_seconds)}
+    event = {"reason": reason, "message": message, "lastTimestamp": ago(event_seconds)}
     cluster.warnings = AsyncMock(return_value=[event])
     return await setup.stuck(pod, containers_of(pod), cluster)
 
@@ -55,6 +55,13 @@ async def test_a_missing_volume_is_reported_with_its_fix(state, event_seconds):
 async def test_a_failed_sandbox_is_reported():
     (problem,) = await explain(LOST, reason="FailedCreatePodSandBox")
     assert problem.reason == "SandboxFailed"
+
+
+async def test_an_unknown_handler_is_reported():
+    message = "Failed to create pod sandbox: node a does not serve the handler runsc, only process"
+    (problem,) = await explain(LOST, reason="FailedCreatePodSandBox", message=message)
+    assert problem.reason == "UnknownRuntimeHandler"
+    assert problem.evidence[0].endswith(message)
 
 
 async def test_a_failure_from_before_the_last_exit_is_ignored():

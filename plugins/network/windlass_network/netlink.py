@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import re
 import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
@@ -17,6 +18,7 @@ from windlass import NetworkDriverError
 from windlass_hostlib.hostnet.namespaces import entered
 
 T = TypeVar("T")
+DOCKER_BRIDGE = re.compile(r"docker\w+|br-[0-9a-f]{12}")
 MISSING = (errno.ENODEV, errno.ENOENT, errno.EADDRNOTAVAIL, errno.ESRCH)
 """The errors for an object that does not exist."""
 LOOPBACK = 1

@@ -124,6 +124,7 @@ class PeerRouting(Protocol):
     """Optional for a network driver: routes to the pods of other nodes.
 
     The agent passes all other nodes that have an address and a pod range, after `setup` and whenever they change.
+    A Service proxy that has this method gets them too, possibly before its `setup`.
     """
 
     async def set_peers(self, peers: Sequence[NodePeer]) -> None:

@@ -116,9 +116,9 @@ KINDS: Mapping[str, DriverKind] = {
         ("setup", "set_peers"),
     ),
     "register_service_proxies": DriverKind(
-        (ProxyDriver, AddressAnnouncing, AddressQuerying, DamageWatching, DegradationReporting),
+        (ProxyDriver, AddressAnnouncing, AddressQuerying, PeerRouting, DamageWatching, DegradationReporting),
         NetworkDriverError,
-        ("setup",),
+        ("setup", "set_peers"),
     ),
     "register_policy_drivers": DriverKind(
         (PolicyDriver, DamageWatching, DegradationReporting), NetworkDriverError, ("setup",)

@@ -14,4 +14,6 @@ failed transaction, and when `monitor.py` sees that another program has changed 
 
 A rule would take a port away from a process that listens on it, so `node_ports.py` checks the host's sockets first. It
 serves loopback addresses through sockets of the agent, because a rule could expose the host's local services to pods.
+
+`gate/` applies the host's firewall to the published ports, which the translation would otherwise take past it.
 """

@@ -10,19 +10,24 @@ import socket
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, TypeVar
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
-from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, Served, ServiceKey
+from windlass.plugin.interfaces.network import NodePeer
+from windlass.plugin.interfaces.proxy import POD_PREFIX, NodeProxyConfig, ProxyProblem, Served, ServiceKey
+from windlass_hostlib.hostnet.inbound.model import Filter
 from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
-from windlass_network.netlink import with_netlink
+from windlass_network.netlink import link_names, with_netlink
 from windlass_network.nftables.bridged import filter_bridges_of
 from windlass_network.nftables.flows import UDP_PROTOCOLS, FlowTable, UdpFrontends, removed_routes
+from windlass_network.nftables.gate.cluster import describe_cluster
+from windlass_network.nftables.gate.keeper import POLL_SECONDS, Gate
+from windlass_network.nftables.monitor import Poll
 from windlass_network.nftables.nft import Nft
 from windlass_network.nftables.node_ports import listeners_on, plan_node_ports, ports_on_node, read_listeners
 from windlass_network.nftables.ruleset import Rendered, pick_chain, picks_for, place_of, render, rules_of, skeleton
@@ -30,6 +35,7 @@ from windlass_network.nftables.state import TableState
 from windlass_network.services import kernel
 from windlass_network.services.frontends import Frontend, age_of, family_of, plan_frontends
 from windlass_network.services.link_addresses import LinkAddresses, claimed
+from windlass_network.services.martians import is_within
 from windlass_network.userspace.claims import Place
 from windlass_network.userspace.listeners import Listeners
 
@@ -49,6 +55,7 @@ class _Plan:
     frontends: dict[ServiceKey, list[Frontend]] = field(default_factory=dict)
     sockets: dict[ServiceKey, dict[Place, Frontend]] = field(default_factory=dict)
     ports: dict[ServiceKey, PortUse] = field(default_factory=dict)
+    stray_pods: dict[ServiceKey, set[str]] = field(default_factory=dict)
     problems: list[ProxyProblem] = field(default_factory=list)
 
 
@@ -69,6 +76,9 @@ class NftablesProxy:
         self._state: TableState | None = None
         self._frontends: dict[ServiceKey, list[Frontend]] = {}
         self._ports: dict[ServiceKey, PortUse] = {}
+        self._gate = Gate.in_namespace(self._nft.namespace)
+        self._peers: Sequence[NodePeer] = ()
+        self._stray_pods: dict[ServiceKey, set[str]] = {}
         self._loopback = Listeners()
         self._announced = LinkAddresses()
         self._flows = FlowTable()
@@ -101,6 +111,25 @@ class NftablesProxy:
         self._skeleton = skeleton(config, self._host, sees_bridged=self._sees_bridged)
         self._config = config
 
+    async def set_peers(self, peers: Sequence[NodePeer]) -> None:
+        """Let these nodes reach the published ports, whatever the host's firewall allows."""
+        async with self._lock:
+            self._peers = peers
+            if self._state is not None:
+                await self._sync_gate()
+
+    @property
+    def host_filters(self) -> Sequence[Filter]:
+        """The rules of the host's firewall that apply to published ports."""
+        return self._gate.filters
+
+    async def _sync_gate(self) -> None:
+        with entered(self._nft.namespace):
+            links = link_names()
+        cluster = describe_cluster(self._ready(), self._host, self._peers, links)
+        stray_pods = sorted(address for addresses in self._stray_pods.values() for address in addresses)
+        await self._gate.sync(replace(cluster, stray_pods=stray_pods))
+
     async def sync(self, services: Mapping[ServiceKey, Served]) -> Sequence[ProxyProblem]:
         """Replace the table. If two Services claim one address and port, the older one gets it."""
         async with self._lock:
@@ -108,6 +137,8 @@ class NftablesProxy:
             ordered = sorted(services, key=lambda key: age_of(services[key], key))
             with _no_collections():
                 plan = await asyncio.to_thread(self._plan, {key: services[key] for key in ordered})
+                self._stray_pods = plan.stray_pods
+                await self._sync_gate()  # first, so that no port is open for a moment
                 taken = await self._rebuild(plan.rendered)
             former = self._frontends
             self._frontends = plan.frontends
@@ -130,6 +161,7 @@ class NftablesProxy:
             self._ports |= plan.ports
             if all(self._frontends.get(key, []) == frontends.get(key, []) for key in changes):
                 return problems
+            await self._prepare_gate(changes, plan)
             lines, taken = self._state.change(rendered)
             if self._state.lacks(rendered.values()):
                 # nft 1.0 rejects a new chain that looks up a `typeof` map from an earlier transaction.
@@ -142,6 +174,14 @@ class NftablesProxy:
             self._frontends |= frontends
             await self._forget_flows(former, frontends)
             return [*problems, *taken]
+
+    async def _prepare_gate(self, changed: Collection[ServiceKey], plan: _Plan) -> None:
+        """Update the gate before a change is committed: a port may have been denied just before it is published."""
+        kept = {key: addresses for key, addresses in self._stray_pods.items() if key not in changed}
+        stray_pods = kept | plan.stray_pods
+        if stray_pods != self._stray_pods or self._gate.is_outdated():
+            self._stray_pods = stray_pods
+            await self._sync_gate()
 
     async def _rebuild(
         self, rendered: Mapping[ServiceKey, Rendered | None], former: TableState | None = None
@@ -169,6 +209,8 @@ class NftablesProxy:
             if state is None:
                 continue
             frontends, problems = plan_frontends(state, node)
+            if key[1].startswith(POD_PREFIX) and (addresses := _endpoints_outside(frontends, node.pod_cidrs)):
+                plan.stray_pods[key] = addresses
             if ports := ports_on_node(frontends):
                 listeners = listeners_on(ports, all_listeners())
                 plan.ports[key] = ports, listeners
@@ -186,7 +228,8 @@ class NftablesProxy:
     async def _commit(self, lines: Sequence[str], state: TableState) -> None:
         """Commit a transaction. After a failure the state is unknown, and only a `sync` restores it."""
         self._state = None
-        await self._nft.commit(lines)
+        with self._gate.watch.own_transaction():
+            await self._nft.commit(lines)
         self._state = state
 
     async def _forget_flows(self, before: Frontends, now: Frontends, *, everywhere: bool = False) -> None:
@@ -236,11 +279,11 @@ class NftablesProxy:
         return await with_netlink(lambda netlink: claimed(netlink, node_ip, addresses), None, self._nft.namespace)
 
     def watch_damage(self) -> AsyncIterator[None]:
-        """Yield when another program may have changed the table."""
-        return self._nft.monitor.watch()
+        """Yield when another program may have changed the table or the host's firewall."""
+        return self._nft.monitor.watch(Poll(self._gate.is_outdated, POLL_SECONDS))
 
     async def check(self) -> None:
-        """Raise if the table was changed, or if the host's routes or listening sockets call for other rules."""
+        """Follow the host's firewall. Raise if the table was changed, or the host's routes or sockets have."""
         async with self._lock:
             config = self._ready()
             if self._state is None:
@@ -252,6 +295,7 @@ class NftablesProxy:
             if skeleton(config, host, sees_bridged=self._sees_bridged) != self._skeleton:
                 raise NetworkDriverError("the host's routes have changed")
             self._host = host
+            await self._sync_gate()
             await self._loopback.retry()
             listeners = await asyncio.to_thread(self._read_listeners) if self._ports else set()
             if any(listeners_on(ports, listeners) != known for ports, known in self._ports.values()):
@@ -267,13 +311,14 @@ class NftablesProxy:
         return True
 
     async def degradations(self) -> Sequence[Degradation]:
-        """Report host networks that overlap a Service range."""
+        """Report host networks that overlap a Service range, and a firewall that cannot be applied."""
         cidrs = self._config.service_cidrs if self._config is not None else ()
-        return [
+        overlaps = [
             degradation
             for cidr in cidrs
             for degradation in overlap_degradations("Service", cidr, self._host.overlapping(cidr))
         ]
+        return [*overlaps, *self._gate.degradations()]
 
     async def teardown(self) -> None:
         """Remove table and routes, unless another agent here still uses them."""
@@ -291,6 +336,7 @@ class NftablesProxy:
             if self._claim is None:
                 return
             await self._nft.drop()
+            await self._gate.remove()
             await self._run(leave)
             self._claim.close()
             self._claim = None
@@ -303,9 +349,14 @@ def _udp(frontends: Frontends) -> set[Frontend]:
     return {frontend for found in frontends.values() for frontend in found if frontend.protocol in UDP_PROTOCOLS}
 
 
+def _endpoints_outside(frontends: Sequence[Frontend], cidrs: Sequence[str]) -> set[str]:
+    addresses = {endpoint.address for frontend in frontends for endpoint in frontend.endpoints}
+    return {address for address in addresses if not is_within(address, cidrs)}
+
+
 def _route_services(netlink: Any, config: NodeProxyConfig) -> HostRoutes:
     """Fit the routes of the Service ranges to the host's, and return those. The kernel drops ours with their source."""
-    host = read_host_routes(netlink, map(family_of, config.service_cidrs))
+    host = read_host_routes(netlink, map(family_of, [*config.service_cidrs, *config.pod_cidrs]))
     kernel.route_services(netlink, config.service_cidrs, config.source_addresses, host)
     return host
 

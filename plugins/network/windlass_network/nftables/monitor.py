@@ -13,7 +13,8 @@ import socket
 import struct
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
 from windlass.logs import get_logger
 from windlass_hostlib.hostnet.namespaces import entered
@@ -24,6 +25,13 @@ TABLE_ATTRIBUTE = 1
 DATAGRAM_BYTES = 1 << 16
 BATCH_SECONDS = 0.1
 log = get_logger(__name__)
+
+
+class Poll(NamedTuple):
+    """Another reason for a check, which has no notifications. `is_due` is called at that interval."""
+
+    is_due: Callable[[], bool]
+    seconds: float
 
 
 class TableMonitor:
@@ -59,8 +67,8 @@ class TableMonitor:
                 self._read(own=0)
             return None if self._socket is None or self.is_tampered else self._gaps
 
-    async def watch(self) -> AsyncIterator[None]:
-        """Yield whenever the table may be damaged. End at once if the kernel has no notifications."""
+    async def watch(self, poll: Poll | None = None) -> AsyncIterator[None]:
+        """Yield whenever the table may be damaged, or `poll` is due. End at once if the kernel has no notifications."""
         try:
             with entered(self._namespace):
                 notifications = subscribe(self._table, with_iptables=bool(self._chains))
@@ -75,11 +83,11 @@ class TableMonitor:
         try:
             while True:
                 loop.add_reader(notifications, woken.set)
-                await woken.wait()
+                is_due = await _wait(woken, poll)
                 loop.remove_reader(notifications)
                 await asyncio.sleep(BATCH_SECONDS)
                 woken.clear()
-                if self._poll():
+                if self._poll() or is_due:
                     yield
         finally:
             loop.remove_reader(notifications)
@@ -131,3 +139,17 @@ class TableMonitor:
             self.is_tampered = self._needs_check = True
         if self._needs_check and self._socket is not None:
             self._wake()
+
+
+async def _wait(woken: asyncio.Event, poll: Poll | None) -> bool:
+    """Wait until the event is set or the poll is due. Return whether the poll is due."""
+    if poll is None:
+        await woken.wait()
+        return False
+    while not woken.is_set():
+        with suppress(TimeoutError):
+            async with asyncio.timeout(poll.seconds):
+                await woken.wait()
+        if poll.is_due():
+            return True
+    return False

@@ -5,8 +5,8 @@ It reads them from the kernel, where ufw, firewalld and hand-written rules all e
 
 1. `reading.py` runs the tools, and `iptables_rules.py` and `nftables_rules.py` turn their output into the `Filter`s of
    `model.py`.
-2. `access.py` computes who reaches a port, and `commands.py` how to open it. The nftables proxy enforces the same
-   filters.
+2. `walk.py` follows one connection through a filter. `access.py` computes who reaches a port, and `commands.py` how to
+   open it. The nftables proxy enforces the same filters.
 
 A condition on the state of a connection is decided while reading, for the first packet of a client that is within all
 rate limits. A rule with a condition that cannot be read is left out: it opens nothing, and closes nothing. A client

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from windlass_hostlib.hostnet.inbound.model import (
@@ -45,6 +46,7 @@ _WITHOUT_EFFECT = ("counter", "log", "mangle", "ct helper", "ct timeout", "conti
 _CHANGING_SETS = {"dynamic", "timeout"}
 """The flags of sets whose elements change without a transaction, so that a copy would be outdated."""
 MAX_PORT = 65535
+MAX_ALTERNATIVES = 256
 
 
 class _UnreadableListError(InapplicableError):
@@ -146,8 +148,6 @@ class _Reader:
         for part in parts:
             self._implied_by(_name_of(part))
         members = self._members(right, "set")
-        if operator == "!=":
-            raise _UnreadableListError
         found: Alternatives = []
         for member in members:
             alternatives: Alternatives = [()]
@@ -155,7 +155,7 @@ class _Reader:
                 for part, value in zip(parts, member["concat"], strict=True):
                     alternatives = _both(alternatives, self._match(part, "==", value))
                 found += alternatives
-        return found
+        return _negation(found) if operator == "!=" else found
 
     def _implied_by(self, name: str) -> tuple[Condition, ...]:
         """Return the condition that a header exists. Raises InapplicableError for the other IP version's header."""
@@ -183,6 +183,16 @@ def _is_annotated(member: Json) -> bool:
 
 def _both(earlier: Alternatives, later: Alternatives) -> Alternatives:
     return [tuple(dict.fromkeys((*first, *second))) for first in earlier for second in later]
+
+
+def _negation(alternatives: Alternatives) -> Alternatives:
+    """Return what matches where none of the alternatives does. That grows exponentially, so it has a limit."""
+    found: Alternatives = [()]
+    for conditions in alternatives:
+        found = _both(found, [(replace(one, is_negated=not one.is_negated),) for one in conditions])
+        if len(found) > MAX_ALTERNATIVES:
+            raise _UnreadableListError
+    return found
 
 
 def _rules(alternatives: Alternatives, verdict: Json, *, is_for_unlisted: bool) -> list[ReadRule]:

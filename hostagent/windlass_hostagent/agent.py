@@ -175,8 +175,7 @@ class HostAgent:
         self._registry.register(ProcessMetrics())  # the metrics of DNS, the API client and plugins
         self._recorder = EventRecorder(client, "kubelet", clock, host=settings.node_name)
         capacity = settings.capacity or read_capacity(settings.data_dir, settings.max_pods)
-        is_verifying = settings.pod_options.verify_pull_credentials
-        records = PullRecords(default_runtime(runtime), settings.data_dir) if is_verifying else None
+        records = PullRecords(default_runtime(runtime), settings.data_dir)
         providers = ImageProviders(settings.image_providers)
         import_parts = ImportParts(runtime, default_runtime(runtime), providers, client, clock)
         self._imported_images = ImportedImages(import_parts, settings.data_dir)

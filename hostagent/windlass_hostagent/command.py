@@ -231,11 +231,6 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     show_default=True,
     help="Longest delay before a crashing container is restarted.",
 )
-@click.option(
-    "--verify-pull-credentials",
-    is_flag=True,
-    help="Give an image that was pulled with a Secret only to pods that can pull it too.",
-)
 def hostagent(**options: Any) -> None:
     """Run the host agent, which runs the pods assigned to this node."""
     with importing_for_life():

@@ -88,7 +88,6 @@ SHOWN_FLAGS = (
     "service_cidrs",
     "shutdown_grace_period",
     "system_reserved",
-    "verify_pull_credentials",
 )
 """What `/flagz` shows. Listed by name, so that a new option cannot reveal a credential."""
 log = get_logger(__name__)
@@ -145,7 +144,6 @@ class AgentConfig:
     single_process_oom_kill: bool = False
     max_parallel_starts: int | None = None
     max_restart_seconds: int = 300
-    verify_pull_credentials: bool = False
 
 
 def choose_runtime(name: str) -> str:
@@ -412,7 +410,6 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         oom_group=has_memory_v2 and not config.single_process_oom_kill,
         max_parallel_starts=default_parallel_starts() if starts is None else starts,
         max_restart_seconds=config.max_restart_seconds,
-        verify_pull_credentials=config.verify_pull_credentials,
     )
 
 

@@ -12,6 +12,7 @@ from windlass.testing.clock import FakeClock
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.context import AgentContext, NodeCapacity
 from windlass_hostagent.pods.manager import PodManager
+from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.steps.images import ImagePuller
 from windlass_runtime.hollow.driver import build
 
@@ -101,7 +102,7 @@ class Node:
             recorder=self.recorder,
             clock=self.clock,
             capacity=capacity,
-            images=ImagePuller(self.runtime, self.clock),
+            images=ImagePuller(self.runtime, self.clock, PullRecords(self.runtime, data_dir)),
             fetch=self.fetch,
             allocatable=capacity.resources(),
             data_dir=data_dir,

@@ -69,7 +69,7 @@ class LayerSource(Protocol):
 class ImageSource(Protocol):
     """What the agent needs of `windlass_hostagent.pods.steps.images.ImagePuller`."""
 
-    records: PullRecords | None
+    records: PullRecords
 
     async def run(self) -> None:
         """Serve pulls until cancelled."""

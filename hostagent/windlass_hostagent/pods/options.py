@@ -31,7 +31,6 @@ class PodOptions:
     With `oom_group`, an OOM kill stops all processes of a container.
     `max_parallel_starts` limits the pods that start at a time, and also removals and status updates; 0 means no limit.
     `max_restart_seconds` is the longest back-off of a crashing container.
-    With `verify_pull_credentials`, an image that was pulled with a Secret is only for pods that can pull it.
     """
 
     dns: ClusterDns = field(default_factory=ClusterDns)
@@ -50,4 +49,3 @@ class PodOptions:
     selinux: bool = False
     max_parallel_starts: int = MIN_PARALLEL_STARTS
     max_restart_seconds: float = MAX_SECONDS
-    verify_pull_credentials: bool = False

@@ -19,11 +19,15 @@ from windlass.aio import offload, shielded
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import DEFAULT_REGISTRY, registry_of
+from windlass_hostagent.pods.observation import LABEL_UID
 
 FILE = "image-pulls.json"
 EVERYONE = "*"
 MAX_GRANTS = 1000
-"""For each image and repository. A pod whose grant was dropped only has to pull again."""
+"""For each image and repository. Beyond it, those of pods that have left the node are dropped."""
+MAX_LOGINS = 100
+"""The latest logins whose grants are kept then. A pod with another one only has to pull again."""
+DIGEST = re.compile(r"[0-9a-f]{64}")
 
 
 @dataclass(slots=True)
@@ -118,8 +122,17 @@ class PullRecords:
         grants = self._records.grants.get(image.id, {}).get(_repository(name))
         if grants is not None and grantee not in grants and EVERYONE not in grants:
             grants.append(grantee)
-            del grants[:-MAX_GRANTS]
+            if len(grants) > MAX_GRANTS:
+                await self._shorten(grants)
             await self._save()
+
+    async def _shorten(self, grants: list[str]) -> None:
+        """Keep what restarts and new pods need while the registry is unreachable, however many Jobs have run."""
+        earlier = set(grants[:-1])
+        present = {sandbox.labels.get(LABEL_UID) for sandbox in await self._runtime.list_pod_sandboxes()}
+        logins = [grantee for grantee in grants if DIGEST.fullmatch(grantee)]
+        dropped = earlier.difference(present, logins[-MAX_LOGINS:])
+        grants[:] = [grantee for grantee in grants if grantee not in dropped]
 
     async def _save(self) -> None:
         async with self._saving:

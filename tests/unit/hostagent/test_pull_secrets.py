@@ -168,7 +168,7 @@ class Registry:
 
 
 async def pulled(runtime, *pulls):
-    puller = ImagePuller(runtime, FakeClock())
+    puller = ImagePuller(runtime, FakeClock(), SimpleNamespace(pull=runtime.pull_image))
     serving = asyncio.ensure_future(puller.run())
     try:
         return await asyncio.gather(*(puller.pull(*p) for p in pulls), return_exceptions=True)

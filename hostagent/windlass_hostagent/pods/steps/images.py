@@ -34,6 +34,7 @@ REFERENCE = re.compile(
     re.ASCII,
 )
 RATE_LIMIT_ADVICE = "the registry limits pulls: use a pull secret, `docker login` on the node, or a mirror"
+WITHHELD = "the node's copy was pulled with a Secret that this pod lacks"
 DENIED = re.compile(
     r"(?<!permission )denied|unauthorized|authentication required|no basic auth|insufficient_scope|403 forbidden",
     re.IGNORECASE,
@@ -57,7 +58,7 @@ class ImagePuller:
     Pods share a pull only if their credentials are equal, so that no pod gets an image with another pod's credentials.
     """
 
-    def __init__(self, runtime: RuntimeDriver, clock: Clock, records: PullRecords | None = None) -> None:
+    def __init__(self, runtime: RuntimeDriver, clock: Clock, records: PullRecords) -> None:
         self.records = records
         self._runtime = runtime
         self._clock = clock
@@ -72,8 +73,7 @@ class ImagePuller:
         It has its own queue, so that pulls that hang there delay no other runtime's.
         """
         if name not in self._extras:
-            records = self.records.for_runtime(name, runtime) if self.records else None
-            puller = ImagePuller(runtime, self._clock, records)
+            puller = ImagePuller(runtime, self._clock, self.records.for_runtime(name, runtime))
             self._unserved.put_nowait(puller)
             self._extras[name] = puller
         return self._extras[name]
@@ -112,10 +112,9 @@ class ImagePuller:
         Raises the first attempt's error.
         """
         problems: list[RuntimeDriverError] = []
-        pull = self._runtime.pull_image if self.records is None else self.records.pull
         for auth in dict.fromkeys((*auths, None)):
             try:
-                await runtime_call("pull_image", pull(image, auth))
+                await runtime_call("pull_image", self.records.pull(image, auth))
             except RuntimeDriverError as error:
                 problems.append(error)
             else:
@@ -235,7 +234,7 @@ async def _may_use(context: AgentContext, pod: Obj, name: str, image: Image) -> 
     """Return whether a pod may use a local image without proving by a pull that it has access."""
     records = context.images.records
     uid = pod["metadata"]["uid"]
-    if records is None or await records.allows(name, image, uid):
+    if await records.allows(name, image, uid):
         return True
     if not await records.allows(name, image, uid, await pull_credentials(context, pod, name)):
         return False
@@ -316,6 +315,7 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
     if not REFERENCE.fullmatch(image):
         return await _ensure_other_form(context, pod, container)
     policy = pull_policy(container)
+    note = ""
     if policy != "Always":
         found = await context.images.status(image)
         if found is not None and await _may_use(context, pod, image, found):
@@ -324,8 +324,10 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
             message = f'Container image "{image}" already present on machine'
             context.event(pod, "Normal", "Pulled", message, name)
             return found
+        if found is not None:
+            note = f"; {WITHHELD}"
         if policy == "Never":
-            message = f'Container image "{image}" is not present with pull policy of Never'
+            message = f'Container image "{image}" is not present with pull policy of Never{note}'
             context.event(pod, "Warning", "ErrImageNeverPull", message, name)
             raise RuntimeDriverError(message, reason="ErrImageNeverPull")
     context.event(pod, "Normal", "Pulling", f'Pulling image "{image}"', name)
@@ -334,10 +336,10 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
         with context.starts.aside(pod):
             await first(pull, _report_progress(context, pod, container))
     except RuntimeDriverError as error:
-        context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
-        raise
+        context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}{note}', name)
+        raise RuntimeDriverError(f"{error}{note}", reason=error.reason) from error
     found = await context.images.status(image)
-    if found is not None and context.images.records is not None:
+    if found is not None:
         await context.images.records.grant(image, found, pod["metadata"]["uid"])
     context.event(pod, "Normal", "Pulled", _pulled_message(image, pull.result(), found), name)
     return found

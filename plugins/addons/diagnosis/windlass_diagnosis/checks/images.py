@@ -14,6 +14,7 @@ from windlass_diagnosis.wording import listed
 REASONS = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "RegistryUnavailable")
 IMPORT = "give the nodes a local image with `windlass images push IMAGE` or `windlass images import FILE.tar`"
 PUSHED = "windlass.internal"
+WITHHELD = "was pulled with a Secret that this pod lacks"
 _DENIED = re.compile(
     r"(?<!permission )denied|unauthorized|authentication required|no basic auth|forbidden|insufficient_scope",
     re.IGNORECASE,
@@ -61,7 +62,7 @@ def _classify(container: Container, absent_secrets: list[str]) -> Problem:
         cause = f'Image "{image}" has no version for the platform of the node.'
         fix = "Build or import it for that platform, or choose other nodes with the node selector `kubernetes.io/arch`."
         return certain("ImageNotFound", cause, fix)
-    if container.waiting_reason == "ErrImageNeverPull":
+    if container.waiting_reason == "ErrImageNeverPull" and WITHHELD not in detail:
         cause = f'Image "{image}" is not on the node, and `imagePullPolicy` is Never.'
         return certain("ImageNotFound", cause, f"Correct the name or the policy, or {IMPORT}.")
     if "cannot pull from registries" in detail:
@@ -81,8 +82,10 @@ def _classify(container: Container, absent_secrets: list[str]) -> Problem:
         cause = f'Image "{image}" was pushed to the cluster, and only its own namespace can run it, by its full name.'
         fix = f"Push it with `windlass images push -n {namespace}`, and use the name that the command prints."
         return certain("ImagePullDenied", cause, fix)
-    if _DENIED.search(detail):
-        cause = f'The registry denies access to image "{image}": it is private, or its name is wrong.'
+    if _DENIED.search(detail) or WITHHELD in detail:
+        withheld = f'The node has image "{image}" from a pull with a Secret that this pod lacks.'
+        denied = f'The registry denies access to image "{image}": it is private, or its name is wrong.'
+        cause = withheld if WITHHELD in detail else denied
         return certain(
             "ImagePullDenied", cause, _credentials_advice(container, absent_secrets) + _policy_advice(container)
         )

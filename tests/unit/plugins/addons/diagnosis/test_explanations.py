@@ -31,6 +31,7 @@ def pulling(message, **options):
         ("toomanyrequests: Rate exceeded", "ImagePullRateLimited"),
         ("registry.example.org responded 429 Too Many Requests; mirror a: not found", "ImagePullRateLimited"),
         ("unauthorized: authentication required", "ImagePullDenied"),
+        ("no route to host; the node's copy was pulled with a Secret that this pod lacks", "ImagePullDenied"),
         ("dial tcp: lookup registry.example.org: no such host", "ImagePullFailed"),
         ("no matching manifest for linux/arm64 in the manifest list entries", "ImageNotFound"),
         ("the image is not built for this node's platform linux/arm64; it has linux/amd64", "ImageNotFound"),

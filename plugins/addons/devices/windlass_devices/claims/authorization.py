@@ -18,9 +18,7 @@ class StatusAuthorization:
     keeps_schema = True
     only_listed = True
     admits = ()
-
-    def __init__(self, *, is_enabled: bool) -> None:
-        self.validates = (f"resourceclaims.{GROUP}/status",) if is_enabled else ()
+    validates = (f"resourceclaims.{GROUP}/status",)
 
     def admit(self, request: AdmissionRequest) -> None:
         """Do nothing: this plugin only validates."""

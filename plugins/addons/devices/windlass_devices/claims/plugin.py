@@ -1,9 +1,7 @@
 """The plugin `windlass-devices-claims`: the controllers of ResourceClaims, and the permissions for their status."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
-
-from marshmallow import Schema, fields
 
 from windlass import DriverContext, DriverRegistration, hookimpl
 from windlass.plugin.interfaces.controller import ControllerRegistration
@@ -12,35 +10,17 @@ windlass_hookspec_versions = (1,)
 windlass_requires = ("windlass-kinds-resource",)
 
 
-class ClaimsSchema(Schema):
-    """Settings for ResourceClaims."""
-
-    granular_status_authorization = fields.Boolean(
-        metadata={
-            "description": "Whether writing a claim's status also needs the permission `resourceclaims/binding` or "
-            "`resourceclaims/driver`, as in Kubernetes 1.36.",
-            "default": "`false`",
-        }
-    )
-
-
-def _build_authorization(context: DriverContext) -> Any:
+def _build_authorization(_context: DriverContext) -> Any:
     from windlass_devices.claims.authorization import StatusAuthorization  # noqa: PLC0415 - only for the API server
 
-    return StatusAuthorization(is_enabled=context.config.get("granular_status_authorization", False))
+    return StatusAuthorization()
 
 
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
-    """Register the check of the permissions. It is off by default, because older drivers' roles lack them."""
-    description = "separates the scheduler's and the drivers' access to a ResourceClaim's status, if configured"
+    """Register the check of the permissions."""
+    description = "separates the scheduler's and the drivers' access to a ResourceClaim's status"
     return [DriverRegistration("WindlassClaimStatusAuthorization", _build_authorization, description)]
-
-
-@hookimpl
-def register_config_schema() -> Mapping[str, Any]:
-    """Register the schema of the plugin's section."""
-    return {"section": "windlass-devices-claims", "schema": ClaimsSchema}
 
 
 @hookimpl

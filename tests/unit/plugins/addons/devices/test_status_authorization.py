@@ -17,10 +17,6 @@ REPORTED = ALLOCATED | {"devices": [DEVICE]}
 (REGISTRATION,) = register_admission_plugins()
 
 
-def test_nothing_is_checked_by_default():
-    assert REGISTRATION.build({}).validates == ()
-
-
 @pytest.mark.parametrize(
     ("old", "new", "node_name", "sufficient", "insufficient"),
     [
@@ -31,7 +27,7 @@ def test_nothing_is_checked_by_default():
     ],
 )
 def test_each_part_needs_its_permission(old, new, node_name, sufficient, insufficient):
-    plugin = REGISTRATION.build({"granular_status_authorization": True})
+    plugin = REGISTRATION.build({})
 
     def write(permission):
         request = AdmissionRequest(

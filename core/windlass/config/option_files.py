@@ -34,9 +34,8 @@ def read_options(command: click.Command, path: Path | None) -> dict[str, Any]:
             from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
 
             close = get_close_matches(key, options, n=1)
-            raise ConfigError(
-                f"{where} is unknown; " + (f"did you mean {close[0]}?" if close else f"known: {', '.join(options)}")
-            )
+            advice = f"did you mean {close[0]}?" if close else f"delete it, or use one of: {', '.join(options)}"
+            raise ConfigError(f"{where} is unknown; {advice}")
         try:
             values[str(option.name)] = _converted(option, value, path.parent)
         except click.BadParameter as error:

@@ -22,7 +22,8 @@ def validate_section(
     wrong = [] if isinstance(values.pop(ISOLATE, False), bool) else [f"{ISOLATE} must be true or false"]
     if declared is None:
         if values:
-            raise ConfigError("; ".join([f"[plugins.config.{plugin}]: plugin {plugin} takes no configuration", *wrong]))
+            problem = f"plugin {plugin} takes no configuration; delete {', '.join(values)} from the configuration file"
+            raise ConfigError("; ".join([f"[plugins.config.{plugin}]: {problem}", *wrong]))
         if wrong:
             raise ConfigError(f"[plugins.config.{section}] {wrong[0]} (plugin {plugin})")
         return {}

@@ -72,8 +72,9 @@ class Sections:
         known = set(installed)
         for plugin, record in self._loaded.items():
             try:
-                if self.declared(plugin) is None and not record.is_third_party:
-                    continue  # the built-in plugin validates its section when it reads it
+                has_no_schema = self.declared(plugin) is None and not record.is_third_party
+                if has_no_schema and self.written(plugin).keys() <= {ISOLATE}:
+                    continue
                 known.add(self.name(plugin))
                 if self.is_isolated(plugin) and HOST_DRIVERS.isdisjoint(record.hooks):
                     errors.append(

@@ -6,6 +6,7 @@ import hashlib
 import io
 import shutil
 import sys
+import tomllib
 from contextlib import closing
 
 import pytest
@@ -259,6 +260,23 @@ def test_a_drill_applies_third_parties_rules_and_names_those_without(tmp_path):
     (tmp_path / "invoices.py").write_text(source.replace("silence=silence", "silence=lambda _: 1 / 0"))
     with pytest.raises(BackupError, match="rules invoices failed, and nothing was changed: ZeroDivisionError"):
         plan_recovery(restore, files, {})
+
+
+@pytest.mark.long
+def test_a_backup_loses_the_settings_that_no_longer_exist(tmp_path):
+    CLUSTER.save(DataDir(tmp_path))
+    config = b"""
+        hostagent = {verify_pull_credentials = true, max_pods = 7}
+        plugins.config.windlass-admission.strict_validation = true
+        plugins.config.windlass-devices-claims.granular_status_authorization = true
+    """
+    files = {"cluster.json": (tmp_path / "cluster.json").read_bytes(), "config.toml": config}
+    plan_recovery(restore_of([], None), files, {})
+    sections = {"windlass-admission": {}, "windlass-devices-claims": {}}
+    assert tomllib.loads(files["config.toml"].decode()) == {
+        "hostagent": {"max_pods": 7},
+        "plugins": {"config": sections},
+    }
 
 
 @pytest.mark.long

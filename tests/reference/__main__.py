@@ -4,7 +4,7 @@ The comparison with kube-apiserver runs both servers without controllers. The re
 the reviews, and two custom resources. They mutate each field of the OpenAPI document in a valid object, on create,
 update and status update, and add cross-field cases, patches, server-side apply, deletion, lists and discovery. Pod
 templates are mutated in full for Pod and Deployment and sampled for the other kinds, unless you pass `ARGS=--full`.
-Most writes are dry runs. Windlass runs with `strict_validation`.
+Most writes are dry runs.
 
 A null member differs from an absent one. These do not count as differences: messages and their causes, generated values
 such as UIDs and cluster IPs, managed fields other than an applier's, the FlowSchema condition `Dangling`, and a 4xx
@@ -35,7 +35,6 @@ from tests.reference.seeds import kinds
 from tests.reference.session import NOT_STORED, Session, entries, group_path, resource_of
 from tests.reference.verbs import verb_cases
 from windlass.gc_tuning import seldom_collecting
-from windlass_admission.strict_validation import SETTING
 
 
 def parse_arguments():
@@ -115,13 +114,11 @@ async def compare(options, reference, windlass):
 
 async def main(options):
     total, differences, recorder = 0, [], recording.Recorder() if options.record else None
-    strict = 0
     async with AsyncExitStack() as stack:
         reference = CachedReference(options.cache, options.kubeconfig, stack)
         windlass = await Session(await stack.enter_async_context(servers.windlass())).prepare()
         async for resource, results in compare(options, reference, windlass):
             total += len(results)
-            strict += sum(1 for one in results if not one.cause and one.message.endswith(f"({SETTING})"))
             differences += [result for result in results if result.cause]
             if recorder:
                 recorder.add(resource, results)
@@ -129,7 +126,7 @@ async def main(options):
     if not options.show:
         shown = [one for one in (differences if options.known else undocumented) if options.cause in one.cause]
         report.print_differences(shown, options.examples)
-        report.print_totals(total, differences, undocumented, strict)
+        report.print_totals(total, differences, undocumented)
     if recorder:
         recorder.save()
     return 1 if undocumented or not total else 0

@@ -69,11 +69,10 @@ def print_differences(results, examples):
                 print(f"        {_request(one.case)}: {detail}")
 
 
-def print_totals(total, differences, undocumented, strict):
+def print_totals(total, differences, undocumented):
     counts = Counter(result.cause for result in differences)
     share = lambda count: f"{count:7} {100 * count / max(total, 1):6.2f}%"
     print(f"\n{total:7} cases\n{share(total - len(differences))} equal")
-    print(f"{share(strict)} equal only with strict_validation")
     for cause in verdicts.CAUSES:
         print(f"{share(counts[cause])} {cause}")
     for name, count in Counter(name for result in differences for name in known.explanations(result)).most_common():

@@ -29,10 +29,9 @@ INSTALLED = Path(__file__).parents[2] / "build/reference/kubernetes/bin"
 
 
 @asynccontextmanager
-async def windlass(*, strict=True):
-    """Yield a transport to an API server with no controllers and with strict validation, like the reference."""
-    config = {"windlass-admission": {"strict_validation": strict}}
-    options = ClusterOptions(nodes=0, controllers=(), scheduler=False, config=config)
+async def windlass():
+    """Yield a transport to an API server with no controllers, like the reference."""
+    options = ClusterOptions(nodes=0, controllers=(), scheduler=False)
     with tempfile.TemporaryDirectory() as directory, closing(listening_socket(HOST)) as listener:
         parts = ClusterParts(Path(directory), options, ApiFaults(), listener)
         async with served(parts._app, listener, Identities(Path(directory)).pki):

@@ -9,12 +9,12 @@ from windlass_admission.namespace_lifecycle import NamespaceLifecycle
 from windlass_admission.node_restriction import NodeRestriction
 from windlass_admission.node_taints import TaintNodesByCondition
 from windlass_admission.pod_defaults import DefaultTolerations, Priority
+from windlass_admission.pod_resize import PodResizeValidator
 from windlass_admission.policy_dns import PolicyDnsWarning
 from windlass_admission.resource_claims import ResourceClaimAdminAccess
 from windlass_admission.runtime_class import RuntimeClass
 from windlass_admission.service_account import ServiceAccount
 from windlass_admission.storage import DefaultStorageClass, PersistentVolumeClaimResize, StorageObjectInUseProtection
-from windlass_admission.strict_validation import SETTING, StrictValidation
 from windlass_admission.topology_labels import TopologyLabels
 
 PLUGINS = (
@@ -61,9 +61,5 @@ PLUGINS = (
     ),
     DriverRegistration(PolicyDnsWarning.name, lambda _: PolicyDnsWarning(), "warns if a policy does not block DNS"),
     DriverRegistration(TopologyLabels.name, lambda _: TopologyLabels(), "labels pods with their zone and region"),
-    DriverRegistration(
-        StrictValidation.name,
-        lambda context: StrictValidation(is_enabled=bool(context.get(SETTING))),
-        "rejects what only earlier releases accepted, if configured",
-    ),
+    DriverRegistration(PodResizeValidator.name, lambda _: PodResizeValidator(), "denies resizes beyond a node's size"),
 )

@@ -5,8 +5,8 @@ A group's `plugin.py` registers the `KINDS` of its versions, as in `apps/plugin.
 OpenAPI follow from the schema, so a new field starts there. A strategy is pure: a rule that reads other objects is
 admission. The columns of `get` belong to the kind too, as in `core/v1/pods/printer.py`; `priority=1` means `-o wide`.
 
-Defaults and messages follow kube-apiserver's, with which `tests/reference` compares them. A manifest that an earlier
-release has accepted must keep working, so a newly added rule of Kubernetes only warns (`tolerated.py`).
+Defaults and messages follow kube-apiserver's, with which `tests/reference` compares them. A validator rejects what
+Kubernetes rejects. The registry keeps stored objects usable under a new rule (`windlass.registry.generic.ratcheting`).
 
 `rules/` has the decisions that several components share, and `objects/` exports them. `cel/` and `structural/` evaluate
 the expressions and schemas that some kinds contain.

@@ -24,7 +24,6 @@ def parse_arguments():
     add("--parallel", type=int, default=8, help="number of specs that run at once (default: %(default)s)")
     add("--results", type=Path, help="folder for the runs' reports and logs (default: build/conformance/RUNTIME)")
     add("--resume", action="store_true", help="count the earlier runs in that folder, and repeat no spec that passed")
-    add("--strict", action="store_true", help="run the cluster with the setting strict_validation")
     add("--list", action="store_true", help="only print the specs that would run")
     options = parser.parse_args()
     if not options.e2e_test.is_file():
@@ -53,7 +52,7 @@ def run(suite, names, options):
     serial = [name for name in names if is_serial(name)]
     outcomes = []
     try:
-        with two_nodes(options.runtime, archives, suite.folder, strict=options.strict) as kubeconfig:
+        with two_nodes(options.runtime, archives, suite.folder) as kubeconfig:
             print(f"to inspect the cluster: nsenter -n -t {os.getpid()} {suite.kubectl} --kubeconfig={kubeconfig}")
             if parallel:
                 outcomes.append(suite.run("parallel", parallel, kubeconfig, min(options.parallel, len(parallel))))

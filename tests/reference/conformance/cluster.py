@@ -32,7 +32,7 @@ PULL_SECONDS = 900
 
 
 @contextmanager
-def two_nodes(runtime, archives, logs, *, strict=False):
+def two_nodes(runtime, archives, logs):
     """Run a cluster, and yield the path of a kubeconfig. The block runs in its network. `logs` gets the nodes' logs."""
     names = images.names_in(archives)
     hosts = images.hosts_of(names)
@@ -55,7 +55,7 @@ def two_nodes(runtime, archives, logs, *, strict=False):
             stack.callback(machine.destroy)
             _boot(machine, hosts)
             stack.callback(_save_logs, machine, logs / machine.name)
-            _configure(machine, cgroup, hosts if runtime == "process" else (), registry.ca_file, strict=strict)
+            _configure(machine, cgroup, hosts if runtime == "process" else (), registry.ca_file)
             if runtime == "docker":
                 _start_docker(machine, cgroup, registry.ca_file)
 
@@ -80,15 +80,13 @@ def _boot(machine, registry_hosts):
     machine.run("mount", "--make-rshared", "/")  # as systemd does; the mounts stay slaves of the real machine's
 
 
-def _configure(machine, cgroup, registry_hosts, ca_file, *, strict):
+def _configure(machine, cgroup, registry_hosts, ca_file):
     lines = [
         "[hostagent]",
         f'cgroup_root = "/{cgroup}/{machine.name}"',
         "[plugins.config.windlass-hostagent.registries.ca_files]",
         *(f'"{host}" = "{ca_file}"' for host in registry_hosts),
     ]
-    if strict:
-        lines += ["[plugins.config.windlass-admission]", "strict_validation = true"]
     machine.file(machine.disk / "windlass.toml").write_text("\n".join(lines))
 
 

@@ -31,7 +31,6 @@ from windlass.errors import FieldError, MethodNotAllowedError
 from windlass_kinds.structural.defaults import Defaults, defaults_of
 from windlass_kinds.structural.number_ranges import range_errors
 from windlass_kinds.structural.validation import CompiledSchema
-from windlass_kinds.tolerated import tolerated
 
 if TYPE_CHECKING:
     from windlass_kinds.cel.rules import Ruled
@@ -248,18 +247,10 @@ class CustomStrategy(Strategy):
         """Evaluate the transition rules."""
         return self._rule_errors(new, old, changes=True) if self._has_rules else []
 
-    def warnings(self, obj: Obj) -> list[str]:
-        """Warn about numbers that do not fit their format."""
-        return [tolerated(error) for error in range_errors(self._schema, obj)] if self._has_ranges else []
-
-    def warnings_on_update(self, new: Obj, old: Obj) -> list[str]:
-        """Leave out the warnings about unchanged numbers."""
-        found = self.warnings(new)
-        known = set(self.warnings(old)) if found else set()
-        return [warning for warning in found if warning not in known]
-
     def _all_errors(self, obj: Obj, old: Obj) -> list[FieldError]:
         found = self._schema_errors(obj, old)
+        if self._has_ranges:
+            found += range_errors(self._schema, obj, None if old is ABSENT else old)
         return found if _blocks(found) or not self._has_rules else [*found, *self._rule_errors(obj, old, changes=False)]
 
     def _schema_errors(self, obj: Obj, old: Obj) -> list[FieldError]:

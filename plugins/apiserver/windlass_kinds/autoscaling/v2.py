@@ -14,9 +14,8 @@ from windlass.apis.resources import HORIZONTALPODAUTOSCALERS
 from windlass.errors import FieldError
 from windlass_kinds.autoscaling.metrics import CrossVersionObjectReference, MetricSpec, MetricStatus
 from windlass_kinds.autoscaling.printer import targets
-from windlass_kinds.autoscaling.validation import validate_spec, validate_tolerance
+from windlass_kinds.autoscaling.validation import validate_spec
 from windlass_kinds.rules.autoscaling import FASTEST
-from windlass_kinds.tolerated import drop_invalid
 
 CPU_UTILIZATION = 80
 """The target CPU utilization, in percent, of an autoscaler without metrics."""
@@ -125,13 +124,6 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         ),
         AGE,
     )
-
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop an invalid tolerance. Windlass 0.4 dropped all of them."""
-        warnings = []
-        for direction, rules in ((new.get("spec") or {}).get("behavior") or {}).items():
-            warnings += drop_invalid(rules, "tolerance", validate_tolerance(rules, f"spec.behavior.{direction}"))
-        return warnings
 
     def default(self, obj: Obj) -> None:
         """Default the metrics to CPU utilization, and complete the scaling rules."""

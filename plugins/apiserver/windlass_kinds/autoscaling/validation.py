@@ -134,15 +134,14 @@ def _amount(kind: str, target: Part, path: str) -> list[FieldError]:
     return []
 
 
-def validate_tolerance(rules: Part, path: str) -> list[FieldError]:
-    """Check the tolerance of one direction."""
+def _tolerance(rules: Part, path: str) -> list[FieldError]:
     if parse_quantity(rules.get("tolerance", "0")) < 0:
         return [invalid(f"{path}.tolerance", rules["tolerance"], "must be greater than or equal to 0")]
     return []
 
 
 def _rules(rules: Part, path: str) -> list[FieldError]:
-    found = validate_tolerance(rules, path)
+    found = _tolerance(rules, path)
     window = rules.get("stabilizationWindowSeconds")
     if window is not None and window < 0:
         found.append(invalid(f"{path}.stabilizationWindowSeconds", window, "must be greater than or equal to zero"))

@@ -22,7 +22,7 @@ from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTSLICES
 from windlass.errors import FieldError
-from windlass_kinds.address_warnings import ambiguity
+from windlass_kinds.addresses import spelling_problem
 from windlass_kinds.core.v1.services.endpoints import endpoint_ip
 
 OPENAPI_PREFIX = "io.k8s.api.discovery.v1"
@@ -177,7 +177,7 @@ def _validate_address(address: str, family: str, path: str) -> Sequence[FieldErr
         return invalid_each(path, address, validate_domain_name(address.removesuffix(".")))
     if validate_ip_address(address) or (":" in address) != (family == "IPv6"):
         return [invalid(path, address, f"must be a valid {family} address")]
-    if problem := ambiguity(address):
+    if problem := spelling_problem(address):
         return [invalid(path, address, problem)]
     return endpoint_ip(address, path)
 

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from itertools import islice
 from typing import Any
 
 import orjson
@@ -10,16 +11,26 @@ from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.report import Node, path_of
 from windlass.apimachinery.structural.structure import Schema
 from windlass.errors import FieldError
+from windlass_kinds.structural.validation import MAX_ERRORS
 
+INDEX = re.compile(r"\[\d+\]")
 MAX_FLOAT = 3.4028235e38
 RANGES = {("integer", "int32"): (-(2**31), 2**31 - 1), ("number", "float"): (-MAX_FLOAT, MAX_FLOAT)}
 LARGE_NUMBER = re.compile(rb"[:,\[]-?(?:\d{10}|[\d.]+e)")
 """Few objects have one, and this search is much faster than a walk through the schema."""
 
 
-def range_errors(schema: Schema, value: Any) -> list[FieldError]:
-    """Return an error for each number that is out of range."""
-    return list(_errors(schema, value, None)) if LARGE_NUMBER.search(orjson.dumps(value)) else []
+def range_errors(schema: Schema, value: Any, old: Any = None) -> list[FieldError]:
+    """Return an error for each number that is out of range, unless `old` has it in that field, at any index."""
+    if not LARGE_NUMBER.search(orjson.dumps(value)):
+        return []
+    stored = set(map(_without_indexes, _errors(schema, old, None)))
+    found = (error for error in _errors(schema, value, None) if _without_indexes(error) not in stored)
+    return list(islice(found, MAX_ERRORS))
+
+
+def _without_indexes(error: FieldError) -> tuple[str, str]:
+    return INDEX.sub("", error.field), error.message
 
 
 def _errors(schema: Any, value: Any, place: Node) -> Iterator[FieldError]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from windlass.apimachinery.meta import get_condition
 from windlass.apis.resources import PODS
 from windlass.clock import Clock, rfc3339
-from windlass.errors import NotFoundError, WindlassError
+from windlass.errors import InvalidError, NotFoundError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass_scheduler.framework.cache.podinfo import scheduler_name_of
@@ -137,4 +137,7 @@ class Reporter:
         except NotFoundError:
             logger.debug("pod has gone", pod=pod.key)
         except (WindlassError, OSError, TimeoutError) as error:
-            logger.warning("condition was not written", pod=pod.key, reason=reason, problem=repr(error))
+            # A nomination is rejected if the pod's binding has overtaken it.
+            is_late = isinstance(error, InvalidError) and status.get("nominatedNodeName")
+            log = logger.debug if is_late else logger.warning
+            log("condition was not written", pod=pod.key, reason=reason, problem=repr(error))

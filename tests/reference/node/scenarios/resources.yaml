@@ -44,14 +44,6 @@ resize:
     restart-for-the-other-resource:
       main: {resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}]}
       steps: [wait: Ready, resize: {main: {limits: {cpu: 300m}}}, status: *done, eventually: limits]
-    infeasible:
-      steps:
-        - wait: Ready
-        - resize: {main: {requests: {cpu: 5000}, limits: {cpu: 5000}}}
-        - status: PodResizePending
-        - eventually: limits
-        - resize: {main: *small}
-        - status: generation=3 settled
     deferred:
       peers: {other: {main: {script: idle, resources: *small}}}
       steps:

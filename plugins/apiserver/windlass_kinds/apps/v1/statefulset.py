@@ -19,6 +19,7 @@ from windlass_kinds.apps.v1.workload import validate_collision_count, validate_w
 from windlass_kinds.core.v1.gated_fields import drop_fields
 from windlass_kinds.core.v1.pods.portability.annotations import validate_pod_annotations
 from windlass_kinds.core.v1.pods.portability.spec import validate_portability
+from windlass_kinds.core.v1.pods.newer_rules import validate_newer_rules
 from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 from windlass_kinds.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, value_at
 from windlass_kinds.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim
@@ -204,13 +205,14 @@ class StatefulSetBehaviour(WorkloadStrategy):
         ]
 
     def inheritable(self, found: list[FieldError], obj: Obj) -> list[FieldError]:  # noqa: ARG002
-        """Pass on only the errors of portability.
+        """Pass on only the errors that its pods could have.
 
         Earlier releases stored any template, and left its checks to the pods.
         """
         return [
             *validate_pod_annotations(value_at(obj, "spec.template"), "spec.template.metadata.annotations"),
             *validate_portability(self.pod_spec(obj), "spec.template.spec"),
+            *validate_newer_rules(self.pod_spec(obj), "spec.template.spec"),
         ]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:

@@ -30,9 +30,6 @@ from windlass_kinds.batch.v1.job_validation import (
     validate_selector,
 )
 from windlass_kinds.batch.v1.status_validation import validate_job_status, validate_job_status_update
-from windlass_kinds.core.v1.pods.formerly_dropped import (
-    drop_added_fields,
-)
 from windlass_kinds.core.v1.pods.workload import (
     TEMPLATE_COLUMNS,
     WorkloadStrategy,
@@ -154,13 +151,6 @@ class JobStrategy(WorkloadStrategy):
         AGE,
         *TEMPLATE_COLUMNS,
     )
-
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
-        """Also drop the fields that a stored Job's template cannot gain."""
-        warnings = super().drop_disabled_fields(new, old)
-        if old is not None:
-            warnings += drop_added_fields(self.pod_spec(new), self.pod_spec(old), "spec.template.spec")
-        return warnings
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status, and generate a selector that is unique to this Job."""

@@ -16,6 +16,7 @@ from windlass.apis.core.v1.references import TypedLocalObjectReference
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import INGRESSES
 from windlass.errors import FieldError
+from windlass_kinds.addresses import optional_ip
 
 ABSOLUTE_TYPES = ("Exact", "Prefix")
 PATH_TYPES = (*ABSOLUTE_TYPES, "ImplementationSpecific")
@@ -106,7 +107,7 @@ class IngressLoadBalancerIngress(ObjectSchema):
     """An address at which an Ingress is reachable."""
 
     hostname = Str("DNS name of the load balancer.", checks=(checks.dns_subdomain, _no_address))
-    ip = Str("IP address of the load balancer.", checks=(checks.ip_address,))
+    ip = Str("IP address of the load balancer.", checks=(optional_ip,))
     ports = ListOf("Status of each port.", IngressPortStatus, list_type="atomic")
 
 

@@ -17,7 +17,7 @@ from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.apis.resources import NETWORKPOLICIES
 from windlass.errors import FieldError
-from windlass_kinds.address_warnings import address_warnings
+from windlass_kinds.addresses import address_warnings, validate_cidr
 
 INGRESS = "Ingress"
 EGRESS = "Egress"
@@ -187,15 +187,14 @@ def _validate_block(block: Mapping[str, Any], path: str) -> list[FieldError]:
     cidr = block.get("cidr") or ""
     if not cidr:
         return [required(f"{path}.cidr")]
-    found = invalid_each(f"{path}.cidr", cidr, names.validate_cidr(cidr))
-    if found:
+    found = validate_cidr(cidr, f"{path}.cidr")
+    if names.validate_cidr(cidr):  # not for an ambiguous one, which an update may keep
         return found
     whole = ipaddress.ip_network(cidr, strict=False)
     for index, text in enumerate(block.get("except") or ()):
         where = f"{path}.except[{index}]"
-        wrong = names.validate_cidr(text)
-        if wrong:
-            found += invalid_each(where, text, wrong)
+        found += validate_cidr(text, where)
+        if names.validate_cidr(text):
             continue
         part = ipaddress.ip_network(text, strict=False)
         if part.version != whole.version or not part.subnet_of(whole) or part == whole:  # type: ignore[arg-type]

@@ -12,7 +12,6 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSIDRIVERS
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
-from windlass_kinds.tolerated import drop_invalid
 
 MIN_UPDATE_SECONDS = 10
 LIFECYCLES = ("Ephemeral", "Persistent")
@@ -115,12 +114,8 @@ class CSIDriverStrategy(Strategy):
     )
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the gated field, and invalid values of the fields that Windlass 0.4 dropped."""
-        spec = new.get("spec") or {}
-        warnings = drop_fields(spec, "spec", "preventPodSchedulingIfMissing")
-        for field, error in _unusable_fields(spec).items():
-            warnings += drop_invalid(spec, field, [error])
-        return warnings
+        """Drop the gated field."""
+        return drop_fields(new.get("spec") or {}, "spec", "preventPodSchedulingIfMissing")
 
     def is_new_generation(self, new: Obj, old: Obj) -> bool:
         """Count changes of the spec. As in Kubernetes, a new driver has no generation."""
@@ -143,7 +138,7 @@ class CSIDriverStrategy(Strategy):
             found += _validate_expiration(request.get("expirationSeconds"), f"{path}.expirationSeconds")
         if spec.get("attachRequired") is None:
             found.append(required("spec.attachedRequired"))
-        return [*found, *_unusable_fields(spec).values()]
+        return [*found, *_unusable_fields(spec)]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to `attachRequired` and the lifecycle modes."""
@@ -158,13 +153,13 @@ class CSIDriverStrategy(Strategy):
         ]
 
 
-def _unusable_fields(spec: Obj) -> dict[str, FieldError]:
+def _unusable_fields(spec: Obj) -> list[FieldError]:
     problems = {}
     if spec.get("nodeAllocatableUpdatePeriodSeconds", MIN_UPDATE_SECONDS) < MIN_UPDATE_SECONDS:
         problems["nodeAllocatableUpdatePeriodSeconds"] = f"must be at least {MIN_UPDATE_SECONDS} seconds"
     if "serviceAccountTokenInSecrets" in spec and not spec.get("tokenRequests"):
         problems["serviceAccountTokenInSecrets"] = "requires `tokenRequests`"
-    return {field: invalid(f"spec.{field}", spec[field], problem) for field, problem in problems.items()}
+    return [invalid(f"spec.{field}", spec[field], problem) for field, problem in problems.items()]
 
 
 def _validate_expiration(seconds: int | None, path: str) -> list[FieldError]:

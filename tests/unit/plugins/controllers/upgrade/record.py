@@ -1,6 +1,10 @@
-"""Write what a release stores for `manifests.yaml` and for `invalid.yaml`. Run it with the Python of that release."""
+"""Write what a release stores for `manifests.yaml`, `invalid.yaml` or `warned.yaml`.
+
+Run it with the Python of that release, and the name of the file.
+"""
 
 import json
+import sys
 import tempfile
 from pathlib import Path
 
@@ -27,18 +31,20 @@ def record(directory):
     (HERE / "stored.jsonl").write_text("".join(lines))
 
 
-def record_invalid(directory):
+def record_invalid(directory, source):
     stores, start = [], MemoryStore.start
     MemoryStore.start = lambda self: stores.append(self) or start(self)
-    manifests = json.loads(json.dumps(yaml.safe_load((HERE / "invalid.yaml").read_text())))
+    manifests = json.loads(json.dumps(yaml.safe_load(source.read_text())))
     with InProcessCluster(directory, ClusterOptions(nodes=0, controllers=(), scheduler=False)) as cluster:
-        uids = [obj["metadata"]["uid"].encode() for obj in cluster.apply(*manifests)]
+        uids = [obj["metadata"]["uid"].encode() for manifest in manifests for obj in cluster.apply(manifest)]
         items = cluster.run(lambda _: stores[0].list("")).items
     lines = [f'["{item.key}",{item.value.decode()}]\n' for item in items if any(uid in item.value for uid in uids)]
-    (HERE / "invalid.jsonl").write_text("".join(lines))
+    source.with_suffix(".jsonl").write_text("".join(lines))
 
 
 if __name__ == "__main__":
-    for write in (record, record_invalid):
-        with tempfile.TemporaryDirectory() as temporary:
-            write(Path(temporary))
+    with tempfile.TemporaryDirectory() as temporary:
+        if sys.argv[1] == "manifests.yaml":
+            record(Path(temporary))
+        else:
+            record_invalid(Path(temporary), HERE / sys.argv[1])

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.unit.plugins.controllers.upgrade.stores import start_with
 from windlass.apis.resources import CRONJOBS, DEPLOYMENTS, PODS
 from windlass.errors import InvalidError
-from windlass.store.memory import MemoryStore
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass.testing.kinds import builtin_scheme
 
@@ -22,15 +22,7 @@ IGNORING_CLAIMS = {"windlass-scheduler": {"plugins": {"DynamicResources": {"enab
 
 @pytest.fixture
 def upgraded(tmp_path, monkeypatch):
-    start = MemoryStore.start
-
-    async def start_with_objects(store):
-        await start(store)
-        for key, obj in STORED.items():
-            if await store.get(key) is None:
-                await store.create(key, json.dumps(obj, separators=(",", ":")).encode())
-
-    monkeypatch.setattr(MemoryStore, "start", start_with_objects)
+    start_with(STORED, monkeypatch)
     with InProcessCluster(tmp_path, ClusterOptions(nodes=6, virtual_clock=True, config=IGNORING_CLAIMS)) as cluster:
         yield cluster
 

@@ -186,11 +186,12 @@ def _add_extra_host(draft: Draft, entry: str) -> None:
         draft.annotations[NODE_NAMES] = f"{draft.annotations.get(NODE_NAMES, '')} {host}".lstrip()
         return
     try:
-        address = str(ipaddress.ip_address(address.strip("[]")))
+        parsed = ipaddress.ip_address(address.strip("[]"))
     except ValueError:
         draft.warn("extra_hosts", f"{host} does not resolve; give a host name, and an IP address or {HOST_GATEWAY}")
         return
     if SUBDOMAIN.fullmatch(host.lower()):
+        address = str(getattr(parsed, "ipv4_mapped", None) or parsed)  # the API rejects `::ffff:10.0.0.1`
         draft.pod.setdefault("hostAliases", []).append({"ip": address, "hostnames": [host.lower()]})
     else:
         draft.warn("extra_hosts", f"{host} does not resolve; use only letters, digits, dashes and dots")

@@ -82,13 +82,28 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
 def _validate_role(field: str, container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:
     """Check the fields that only some types of containers may have."""
     if field == "initContainers":
-        disallowed = () if is_sidecar(container) else INIT_ONLY_SIDECARS
-        return [
-            forbidden(f"{path}.{name}", "may not be set for init containers without restartPolicy=Always")
-            for name in disallowed
-            if container.get(name) is not None
-        ]
+        return [] if is_sidecar(container) else _validate_init_container(container, path)
     return _validate_ephemeral(container, spec, path) if field == "ephemeralContainers" else []
+
+
+def _validate_init_container(container: Mapping[str, Any], path: str) -> list[FieldError]:
+    """Reject what only a sidecar may have."""
+    found = [
+        forbidden(f"{path}.{name}", "may not be set for init containers without restartPolicy=Always")
+        for name in INIT_ONLY_SIDECARS
+        if container.get(name) is not None
+    ]
+    return found + validate_init_resize_policy(container, path)
+
+
+def validate_init_resize_policy(container: Mapping[str, Any], path: str) -> list[FieldError]:
+    """Check the `resizePolicy` of an init container that is not a sidecar."""
+    found = []
+    for index, policy in enumerate(container.get("resizePolicy") or ()):
+        if policy.get("restartPolicy") == "RestartContainer":
+            place = f"{path}.resizePolicy[{index}].restartPolicy"
+            found.append(invalid(place, "RestartContainer", "only a sidecar can be restarted for a resize"))
+    return found
 
 
 def _validate_ephemeral(container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Mapping
 
 from windlass.apimachinery import names
-from windlass.apimachinery.field_errors import duplicate, forbidden, immutable, invalid, invalid_each
+from windlass.apimachinery.field_errors import duplicate, forbidden, immutable, invalid
 from windlass.apimachinery.meta import keep_annotations
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import Nested
@@ -14,7 +14,7 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import NODES
 from windlass.errors import FieldError
-from windlass_kinds.address_warnings import address_warnings
+from windlass_kinds.addresses import address_warnings, validate_cidr
 from windlass_kinds.core.v1.containers.resource_validation import validate_quantity
 from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 from windlass_kinds.core.v1.nodes.printer import NODE_COLUMNS
@@ -80,7 +80,7 @@ class NodeStrategy(Strategy):
         status = obj.get("status") or {}
         found = validate_taints(spec.get("taints") or [], "spec.taints")
         for index, cidr in enumerate(spec.get("podCIDRs") or []):
-            found += invalid_each(f"spec.podCIDRs[{index}]", cidr, names.validate_cidr(cidr))
+            found += validate_cidr(cidr, f"spec.podCIDRs[{index}]")
         ranges = spec.get("podCIDRs") or []
         if len({":" in cidr for cidr in ranges}) < len(ranges):
             found.append(invalid("spec.podCIDRs", ranges, "may specify no more than one CIDR for each IP family"))

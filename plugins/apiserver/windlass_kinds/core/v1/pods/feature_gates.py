@@ -13,7 +13,6 @@ from windlass.apimachinery.quantity import round_amounts, round_to_millis
 from windlass.apimachinery.types import Obj
 from windlass_kinds.core.v1.gated_fields import dropped_warning
 from windlass_kinds.core.v1.pods.defaults import all_containers, containers_with_paths
-from windlass_kinds.core.v1.pods.formerly_dropped import drop_invalid_fields, has_formerly_dropped_fields
 from windlass_kinds.core.v1.pods.status_validation import STATUS_FIELDS
 
 FORMERLY_STORED = frozenset({"clusterTrustBundle"})
@@ -35,7 +34,7 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_copy: bool = 
         return []
     if _has_nothing_to_drop(spec):
         return []
-    warnings = [] if is_copy else drop_invalid_fields(spec, path)
+    warnings = []
     in_use = FORMERLY_STORED if is_copy else {field for _, _, field in _gated(stored, path)}
     for place, holder, field in list(_gated(spec, path)):
         if field in in_use:
@@ -68,7 +67,7 @@ def _round_status(status: Obj) -> None:
 
 @memoize_by_value
 def _has_nothing_to_drop(spec: Obj) -> bool:
-    return not any(_gated(spec, "")) and not has_formerly_dropped_fields(spec) and _is_rounded(spec)
+    return not any(_gated(spec, "")) and _is_rounded(spec)
 
 
 def _is_rounded(spec: Obj) -> bool:

@@ -20,10 +20,6 @@ from windlass_kinds.core.v1.pods.defaults import (
     merge_label_keys,
 )
 from windlass_kinds.core.v1.pods.feature_gates import drop_gated_pod_fields, drop_gated_status_fields, is_from_template
-from windlass_kinds.core.v1.pods.formerly_dropped import (
-    drop_added_fields,
-    drop_volumes_without_image,
-)
 from windlass_kinds.core.v1.pods.portability.annotations import (
     copy_apparmor_annotations,
     validate_annotations_update,
@@ -35,7 +31,12 @@ from windlass_kinds.core.v1.pods.qos import qos_class
 from windlass_kinds.core.v1.pods.resize import copy_resources, validate_resize
 from windlass_kinds.core.v1.pods.spec import PodSpec
 from windlass_kinds.core.v1.pods.status import PodStatus
-from windlass_kinds.core.v1.pods.status_validation import STATUS_FIELDS, validate_pod_status, validate_state_transitions
+from windlass_kinds.core.v1.pods.status_validation import (
+    STATUS_FIELDS,
+    validate_nomination,
+    validate_pod_status,
+    validate_state_transitions,
+)
 from windlass_kinds.core.v1.pods.update_validation import validate_pod_spec_update
 from windlass_kinds.core.v1.pods.validation import validate_pod_spec
 from windlass_kinds.core.v1.pods.warnings import pod_spec_warnings
@@ -75,16 +76,11 @@ class PodStrategy(Strategy):
     )
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
-        """Drop the gated fields of the spec, and those that cannot take effect."""
+        """Drop the gated fields of the spec."""
         spec = new.get("spec") or {}
         stored = (old or {}).get("spec") or {}
         is_copy = old is None and is_from_template(new)
-        warnings = drop_gated_pod_fields(spec, stored, "spec", is_copy=is_copy)
-        if old is not None:
-            warnings += drop_added_fields(spec, stored, "spec")
-        elif not is_copy:
-            warnings += drop_volumes_without_image(spec, "spec")
-        return warnings
+        return drop_gated_pod_fields(spec, stored, "spec", is_copy=is_copy)
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status, and copy into the spec what the labels and annotations imply."""
@@ -142,6 +138,7 @@ class PodStrategy(Strategy):
         known = (old.get("status") or {}).get("qosClass")
         if known:
             found += immutable("status.qosClass", new["status"].get("qosClass"), known)
+        found += validate_nomination(new, old)
         return [*found, *validate_annotations_update(new, old), *validate_state_transitions(new, old)]
 
     def warnings(self, obj: Obj) -> list[str]:

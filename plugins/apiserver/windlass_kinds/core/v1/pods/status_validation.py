@@ -7,6 +7,7 @@ from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
+from windlass_kinds.addresses import validate_ip
 from windlass_kinds.core.v1.containers.restart_rules import can_restart_all, policy_after
 from windlass_kinds.core.v1.containers.security_validation import MAX_ID
 from windlass_kinds.core.v1.pods.defaults import all_containers
@@ -62,9 +63,17 @@ def _validate_claims(statuses: Sequence[Obj], claims: Sequence[Obj], path: str) 
 
 def _validate_addresses(addresses: Sequence[str], path: str) -> Iterator[FieldError]:
     for index, address in enumerate(addresses):
-        yield from invalid_each(f"{path}[{index}]", address, names.validate_ip_address(address))
+        yield from validate_ip(address, f"{path}[{index}]")
     if len({":" in address for address in addresses}) < len(addresses):
         yield invalid(path, addresses, "may specify no more than one IP for each IP family")
+
+
+def validate_nomination(new: Pod, old: Pod) -> Iterator[FieldError]:
+    """Reject a new nominated node for a pod that has its node."""
+    after = (new.get("status") or {}).get("nominatedNodeName")
+    before = (old.get("status") or {}).get("nominatedNodeName")
+    if after and after != before and old["spec"].get("nodeName"):
+        yield forbidden("status.nominatedNodeName", "cannot be set for a pod that is bound to a node")
 
 
 def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:

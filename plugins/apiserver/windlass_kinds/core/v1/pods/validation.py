@@ -8,6 +8,7 @@ from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required, too_long, too_many
 from windlass.apis.meta.validation import validate_annotations, validate_labels
 from windlass.errors import FieldError
+from windlass_kinds.addresses import validate_ip
 from windlass_kinds.core.v1.containers.resource_validation import validate_quantity, validate_resource_name
 from windlass_kinds.core.v1.containers.security_validation import validate_pod_security_context
 from windlass_kinds.core.v1.containers.validation import PodFacts, validate_containers
@@ -61,7 +62,7 @@ def validate_pod_spec(spec: Mapping[str, Any], path: str) -> tuple[FieldError, .
         *validate_containers(spec, facts, path),
         *validate_shared_resources(spec, path),
         *_validate_names(spec, path),
-        *validate_hostname_override(spec, path),
+        *_validate_hostname_override(spec, path),
         *_validate_deadline(spec.get("activeDeadlineSeconds"), f"{path}.activeDeadlineSeconds"),
         *_validate_dns(spec, path),
         *_validate_host_aliases(spec.get("hostAliases") or [], f"{path}.hostAliases"),
@@ -87,8 +88,7 @@ def _validate_names(spec: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-def validate_hostname_override(spec: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check `hostnameOverride`; `path` is the spec's."""
+def _validate_hostname_override(spec: Mapping[str, Any], path: str) -> list[FieldError]:
     name = spec.get("hostnameOverride")
     if name is None:
         return []
@@ -128,7 +128,7 @@ def _validate_dns_config(config: Mapping[str, Any], path: str) -> list[FieldErro
     if len(servers) > MAX_NAMESERVERS:
         found.append(invalid(f"{path}.nameservers", servers, f"must not have more than {MAX_NAMESERVERS} nameservers"))
     for index, server in enumerate(servers):
-        found += invalid_each(f"{path}.nameservers[{index}]", server, names.validate_ip_address(server))
+        found += validate_ip(server, f"{path}.nameservers[{index}]")
     if len(searches) > MAX_SEARCHES:
         found.append(too_many(f"{path}.searches", len(searches), MAX_SEARCHES))
     if len(" ".join(searches)) > MAX_SEARCH_CHARACTERS:
@@ -153,7 +153,7 @@ def _validate_host_aliases(aliases: Sequence[Mapping[str, Any]], path: str) -> l
     found = []
     for index, alias in enumerate(aliases):
         address = alias.get("ip") or ""
-        found += invalid_each(f"{path}[{index}].ip", address, names.validate_ip_address(address))
+        found += validate_ip(address, f"{path}[{index}].ip")
         for place, name in enumerate(alias.get("hostnames") or []):
             found += invalid_each(f"{path}[{index}].hostnames[{place}]", name, names.validate_dns1123_subdomain(name))
     return found

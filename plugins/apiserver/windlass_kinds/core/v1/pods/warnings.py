@@ -6,13 +6,10 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any
 
-from windlass.apimachinery.field_errors import invalid
-from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.quantity import parse_quantity
-from windlass_kinds.address_warnings import address_warnings
+from windlass_kinds.addresses import address_warnings
 from windlass_kinds.core.v1.pods.outline import cached_by_outline
 from windlass_kinds.core.v1.pods.unsupported import IGNORED_FIELDS
-from windlass_kinds.tolerated import tolerated, values_at
 
 STEP = re.compile(r"(?P<name>\w+)(?P<each>\[\*\])?")
 
@@ -56,7 +53,6 @@ def pod_spec_warnings(spec: Mapping[str, Any], path: str) -> tuple[str, ...]:
         *_hidden(spec, path),
         *_fractional_bytes(spec, path),
         *_prefixed_capabilities(spec, path),
-        *_restarted_init_containers(spec, path),
         *address_warnings(spec, "dnsConfig.nameservers", "hostAliases.ip", path=path),
     )
 
@@ -75,14 +71,6 @@ def _ignored_fields(value: Any, branch: _Branch, path: str) -> Iterator[tuple[in
     for name, below in branch.lists.items():
         for index, item in enumerate(value.get(name) or ()):
             yield from _ignored_fields(item, below, f"{path}.{name}[{index}]")
-
-
-def _restarted_init_containers(spec: Mapping[str, Any], path: str) -> Iterator[str]:
-    for index, container in enumerate(spec.get("initContainers") or ()):
-        policies = values_at(container, ("resizePolicy", "restartPolicy"), f"{path}.initContainers[{index}]")
-        for place, policy in policies:
-            if policy == "RestartContainer" and not is_sidecar(container):
-                yield tolerated(invalid(place, policy, "only a sidecar can be restarted for a resize"), value=policy)
 
 
 def _deprecated(spec: Mapping[str, Any], path: str) -> Iterator[str]:

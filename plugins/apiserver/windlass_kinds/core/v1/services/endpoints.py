@@ -6,7 +6,7 @@ from ipaddress import ip_address as ip_address_of
 from ipaddress import ip_network
 from typing import Any
 
-from windlass.apimachinery.checks import dns_label, dns_subdomain, ip_address, port
+from windlass.apimachinery.checks import dns_label, dns_subdomain, port
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
 from windlass.apimachinery.names import validate_ip_address, validate_qualified_name
 from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
@@ -19,7 +19,7 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTS
 from windlass.caches import bounded_cache
 from windlass.errors import FieldError
-from windlass_kinds.address_warnings import address_warnings
+from windlass_kinds.addresses import address_warnings, optional_ip
 
 NONE = "<none>"
 SHOWN = 3
@@ -70,7 +70,7 @@ class EndpointAddress(ObjectSchema):
     openapi_map_type = "atomic"
 
     hostname = Str("Host name of the endpoint.", checks=(dns_label,))
-    ip = Str("IP address of the endpoint.", required=True, checks=(ip_address, endpoint_ip))
+    ip = Str("IP address of the endpoint.", required=True, checks=(optional_ip, endpoint_ip))
     node_name = Str("Node that hosts the endpoint.", checks=(dns_subdomain,))
     target_ref = Nested("Object behind the endpoint, usually a pod.", ObjectReference)
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from windlass.apimachinery import names
-from windlass.apimachinery.checks import ip_address, port
+from windlass.apimachinery.checks import port
 from windlass.apimachinery.schema import Bool, Int, IntOrString, ListOf, MapOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
 from windlass.apimachinery.table import AGE
@@ -13,7 +13,7 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, Condition
 from windlass.apis.resources import SERVICES
 from windlass.errors import FieldError
-from windlass_kinds.address_warnings import address_warnings
+from windlass_kinds.addresses import address_warnings, optional_ip
 from windlass_kinds.core.v1.services.endpoints import endpoint_ip
 from windlass_kinds.core.v1.services.transitions import (
     drop_unused,
@@ -75,7 +75,7 @@ class ServiceSpec(ObjectSchema):
     )
     external_ips = ListOf(
         "Additional IP addresses on which nodes accept traffic for the Service. You must route them to the nodes.",
-        Str("One entry.", checks=(ip_address, endpoint_ip)),
+        Str("One entry.", checks=(optional_ip, endpoint_ip)),
         data_key="externalIPs",
     )
     external_name = Str("DNS name that cluster DNS returns as a CNAME, for type ExternalName.")
@@ -267,8 +267,8 @@ class ServiceStrategy(Strategy):
     def warnings(self, obj: Obj) -> list[str]:
         """Warn about ambiguous addresses, and about fields that this type of Service ignores."""
         spec = _spec(obj)
-        found = [*_ignored_fields(spec), *address_warnings(obj, "spec.externalIPs", "spec.loadBalancerSourceRanges")]
-        found += map(str, address_warnings(obj, "spec.loadBalancerIP"))  # plain text: Kubernetes accepts any value
+        found = [*_ignored_fields(spec)]
+        found += address_warnings(obj, "spec.externalIPs", "spec.loadBalancerSourceRanges", "spec.loadBalancerIP")
         if spec.get("trafficDistribution") == "PreferClose":
             found.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
         return found

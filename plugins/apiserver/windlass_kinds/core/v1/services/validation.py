@@ -4,12 +4,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from windlass.apimachinery import names
-from windlass.apimachinery.checks import dns_subdomain, ip_address, port
+from windlass.apimachinery.checks import dns_subdomain, port
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.names import SOURCE_RANGES
 from windlass.apis.meta.validation import validate_labels
 from windlass.errors import FieldError
+from windlass_kinds.addresses import optional_ip, validate_cidr, validate_ip
 from windlass_kinds.core.v1.services.endpoints import validate_app_protocols
 from windlass_kinds.core.v1.services.transitions import (
     NODE_PORT_TYPES,
@@ -55,7 +56,7 @@ def validate_service_status(service: Mapping[str, Any]) -> Iterator[FieldError]:
     for index, entry in enumerate(entries):
         path = f"status.loadBalancer.ingress[{index}]"
         hostname = entry.get("hostname") or ""
-        yield from ip_address(entry.get("ip"), f"{path}.ip")
+        yield from optional_ip(entry.get("ip"), f"{path}.ip")
         yield from dns_subdomain(hostname, f"{path}.hostname")
         if not names.validate_ip_address(hostname):
             yield invalid(f"{path}.hostname", hostname, "must be a DNS name, not an IP address")
@@ -121,7 +122,7 @@ def _validate_addresses(spec: Spec) -> list[FieldError]:
         found.append(invalid("spec.clusterIPs[0]", HEADLESS, f"may not be set to 'None' for {spec['type']} services"))
     for index, cluster_ip in enumerate(addresses):
         if cluster_ip != HEADLESS:
-            found += invalid_each(f"spec.clusterIPs[{index}]", cluster_ip, names.validate_ip_address(cluster_ip))
+            found += validate_ip(cluster_ip, f"spec.clusterIPs[{index}]")
         elif len(addresses) > 1:
             found.append(invalid(f"spec.clusterIPs[{index}]", cluster_ip, "'None' must be the first and only value"))
     return [*found, *_validate_families(spec)]
@@ -219,7 +220,7 @@ def _validate_source_ranges(spec: Spec, annotations: Mapping[str, str]) -> Itera
     if not is_balanced(spec):
         yield forbidden(path, ONLY_BALANCED)
     for index, text in enumerate(ranges):
-        yield from invalid_each(f"{path}[{index}]", text, names.validate_cidr(text.strip()))
+        yield from validate_cidr(text.strip(), f"{path}[{index}]")
 
 
 def _validate_topology(annotations: Mapping[str, str]) -> Iterator[FieldError]:

@@ -17,9 +17,9 @@ from windlass.errors import FieldError
 from windlass_kinds.apps.v1.deployment import is_zero, validate_bound
 from windlass_kinds.apps.v1.workload import validate_collision_count, validate_workload
 from windlass_kinds.core.v1.gated_fields import drop_fields
+from windlass_kinds.core.v1.pods.newer_rules import validate_newer_rules
 from windlass_kinds.core.v1.pods.portability.annotations import validate_pod_annotations
 from windlass_kinds.core.v1.pods.portability.spec import validate_portability
-from windlass_kinds.core.v1.pods.newer_rules import validate_newer_rules
 from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 from windlass_kinds.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, value_at
 from windlass_kinds.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim

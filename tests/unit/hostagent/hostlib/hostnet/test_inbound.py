@@ -267,3 +267,18 @@ def test_invalid_output_is_an_error(listings):
     listings["nft --json list chains"] = "{"
     with pytest.raises(NetworkDriverError, match="invalid JSON"):
         reading.read_filters()
+
+
+def test_a_host_that_only_drops_pings_has_no_firewall():
+    assert not iptables("ACCEPT", "-A INPUT -p icmp -j DROP").can_deny
+
+
+def test_a_long_ban_list_does_not_hide_an_allowed_client():
+    bans = [f"-A INPUT -s 100.64.{number // 256}.{number % 256}/32 -j DROP" for number in range(300)]
+    assert reach(iptables("DROP", *bans, "-A INPUT -s 192.0.2.7/32 -j ACCEPT")) is Reach.RESTRICTED
+
+
+def test_a_large_negated_concatenation_counts_as_an_unreadable_list():
+    pair = {"concat": [header("ip saddr"), header("th dport")]}
+    statement = match(pair, {"set": [{"concat": [f"192.0.2.{port}", port]} for port in range(10)]}, "!=")
+    assert_matches(lambda policy, verdict: nftables(policy, [statement, {verdict: None}]), **UNLISTED)

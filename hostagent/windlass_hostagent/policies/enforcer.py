@@ -19,7 +19,8 @@ from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pod_fields import is_terminal, pod_ips
 from windlass_hostagent.policies.dns import DnsRules
-from windlass_hostagent.policies.plan import LocalPod, plan_policy
+from windlass_hostagent.policies.plan import LocalPod, plan_policy, yield_to
+from windlass_kinds.rules.isolation import ISOLATION_POLICY, is_default_policy
 from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL
 
 if TYPE_CHECKING:
@@ -189,10 +190,7 @@ class PolicyEnforcer:
             self._dirty.clear()
             self._applied = None
             self._has_begun = True
-            states = {
-                namespaced_name(policy): self._state(namespaced_name(policy))
-                for policy in self._sources.policies.list()
-            }
+            states = self._states(map(namespaced_name, self._sources.policies.list()), {})
             wanted = {key: state for key, state in states.items() if state is not None}
             await self._driver.sync(wanted)
             self._applied = wanted
@@ -235,7 +233,7 @@ class PolicyEnforcer:
             if applied is None:
                 raise NetworkDriverError("the NetworkPolicy rules of this node are being rebuilt")
             self._is_report_due = True
-            states = {key: self._state(key) for key in keys}
+            states = self._states(keys, applied)
             changes = {key: state for key, state in states.items() if applied.get(key) != state}
             if not changes:
                 return
@@ -258,6 +256,25 @@ class PolicyEnforcer:
         if state is None or self._dns is None:
             return state
         return self._dns.add_to(state, policy)
+
+    def _states(
+        self, keys: Iterable[PolicyKey], applied: Mapping[PolicyKey, PolicyState]
+    ) -> dict[PolicyKey, PolicyState | None]:
+        """Return the states of some policies, and of their namespaces' default policies.
+
+        A default yields only to states that are applied with it or before it, so a pod is never open in between.
+        """
+        states = {key: self._state(key) for key in keys}
+        for namespace in {namespace for namespace, _ in states}:
+            default = (namespace, ISOLATION_POLICY)
+            policy = self._sources.policies.get(*default)
+            if policy is None or not is_default_policy(policy):
+                continue
+            neighbours = set(map(namespaced_name, self._sources.policies.list(namespace))) - {default}
+            others = [states.get(key, applied.get(key)) for key in neighbours]
+            state = states[default] if default in states else self._state(default)
+            states[default] = state and yield_to(state, filter(None, others))
+        return states
 
     def _addresses(self, pod: Mapping[str, Any]) -> tuple[str, ...]:
         """Return a pod's own addresses. It has none on the host network, or after it has terminated.

@@ -2,6 +2,7 @@
 
 import ipaddress
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from windlass import ObjView
@@ -90,6 +91,12 @@ def _local_ports(names: Sequence[tuple[str, str]], pods: Iterable[LocalPod]) -> 
                 protocol = port.get("protocol") or "TCP"
                 if (port.get("name"), protocol) in names:
                     yield from (Place(address, protocol, port["containerPort"]) for address in local.addresses)
+
+
+def yield_to(default: PolicyState, others: Iterable[PolicyState]) -> PolicyState | None:
+    """Return a default policy without the pods whose incoming traffic another restricts; None if no pod is left."""
+    pods = default.pods.difference(*(other.pods for other in others if other.ingress is not None))
+    return replace(default, pods=pods) if pods else None
 
 
 def _range(port: ObjView) -> PortRange:

@@ -14,6 +14,7 @@ from windlass_controllers.ephemeralvolume.controller import EphemeralVolumeContr
 from windlass_controllers.horizontalpodautoscaler.controller import HorizontalPodAutoscalerController
 from windlass_controllers.job.controller import JobController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
+from windlass_controllers.networkpolicy.isolation import IsolationController
 from windlass_controllers.nodeipam.controller import NodeIpamController
 from windlass_controllers.nodelifecycle.controller import NodeLifecycleController
 from windlass_controllers.orphanedstorage.controller import OrphanedStorageController
@@ -50,6 +51,7 @@ CONTROLLERS = (
     ControllerRegistration("ephemeral-volume", EphemeralVolumeController),
     ControllerRegistration("horizontalpodautoscaler", HorizontalPodAutoscalerController),
     ControllerRegistration("job", JobController),
+    ControllerRegistration("namespace-isolation", IsolationController),
     ControllerRegistration("networkpolicy", NetworkPolicyController),
     ControllerRegistration("nodeipam", NodeIpamController),
     ControllerRegistration("nodelifecycle", NodeLifecycleController),

@@ -112,7 +112,8 @@ def rotate_ca(world):
 
 def add_user(world, *options):
     path = world.shared / f"ann-{next(world.ledger.numbers)}.kubeconfig"
-    world.first.windlass("users", "add", "ann", "--namespace=default", f"--output={path}", *options)
+    settings = ("--namespace=default", "--pod-security=privileged", f"--output={path}")
+    world.first.windlass("users", "add", "ann", *settings, *options)
     world.ledger.user = Credential(path.read_text())
 
 

@@ -8,7 +8,7 @@ from windlass.apis.resources import NAMESPACES, NETWORKPOLICIES
 from windlass.objects import from_label_selector, labels_of
 from windlass_diagnosis.ports import named_ports
 from windlass_diagnosis.reader import ClusterReader
-from windlass_kinds.objects.access import DnsPeer
+from windlass_kinds.objects.access import DnsPeer, is_default_policy
 
 PEERS = {"ingress": "from", "egress": "to"}
 
@@ -17,12 +17,13 @@ async def isolating(direction: str, pod: ObjView, cluster: ClusterReader) -> lis
     """Return the policies that restrict a pod's `ingress` or `egress`. Raises UnreadableError."""
     if pod["spec"].get("hostNetwork"):
         return []
-    return [
+    found = [
         policy
         for policy in await cluster.find(NETWORKPOLICIES, pod["metadata"]["namespace"])
         if direction.capitalize() in policy["spec"].get("policyTypes", ())
         and _selects(policy["spec"].get("podSelector"), pod)
     ]
+    return [policy for policy in found if not is_default_policy(policy)] or found
 
 
 async def blocking(

@@ -6,17 +6,18 @@ import click
 
 from windlass import NotFoundError, Obj, Resource, WindlassError
 from windlass.apis import resources as api
-from windlass.client import Client
+from windlass.client import Client, HttpResponse
 from windlass.objects import annotations_of, labels_of
+from windlass_kinds.objects.access import CREATED_FOR, HAS_USERS, account_namespaces
 from windlass_users.tokens import PREFIX, SYSTEM, TYPE, User, user_of
 
 QUEUES = Resource("scheduling.windlass.dev", "v1", "queues", namespaced=False)
-CREATED_FOR = "windlass.dev/created-for-user"
-"""Label of an object that `users add` created: the user's name."""
 GRANTS = "windlass.dev/user-grants"
 """Annotation of a Queue: the namespaces that `users add` has added to it."""
 ENFORCE = "pod-security.kubernetes.io/enforce"
 LEVELS = ("restricted", "baseline", "privileged")
+READER = "view"
+"""The role that can run nothing."""
 MEMBER = "windlass.dev/member"
 """The label by which the Queues treat a Namespace like one that `users add` created."""
 PRIORITIES = "windlass.dev/priority-classes"
@@ -28,6 +29,13 @@ async def find(client: Client, resource: Resource, name: str, namespace: str = "
     with suppress(NotFoundError):
         return await client.get(resource, name, namespace)
     return {}
+
+
+async def set_label(client: Client, namespace: str, key: str, value: str | None) -> HttpResponse:
+    """Write a label of a namespace, or with None remove it. The response has the API server's warnings."""
+    headers = {"Content-Type": "application/merge-patch+json"}
+    patch = {"metadata": {"labels": {key: value}}}
+    return await client.raw("PATCH", f"/api/v1/namespaces/{namespace}", body=patch, headers=headers)
 
 
 async def stored_users(client: Client) -> dict[str, User]:
@@ -75,6 +83,19 @@ async def check(client: Client, user: User, options: Obj, *, is_new: bool) -> No
     namespace = await find(client, api.NAMESPACES, user.namespace)
     if namespace:
         _check_existing_namespace(namespace, user, options, is_new=is_new)
+        if is_new and user.role != READER and not options["keep_roles"]:
+            await _check_accounts(client, user)
+
+
+async def _check_accounts(client: Client, user: User) -> None:
+    """Raise an error if a namespace's ServiceAccounts, whose tokens its users can get, have cluster-wide roles."""
+    bindings = (await client.list(api.CLUSTERROLEBINDINGS))["items"]
+    names = [binding["metadata"]["name"] for binding in bindings if user.namespace in account_namespaces([binding])]
+    if names:
+        raise WindlassError(
+            f"{user.name} would get the cluster-wide roles of the ServiceAccounts in namespace {user.namespace}, from "
+            f"{', '.join(names)}; to accept that, pass --keep-roles"
+        )
 
 
 def _check_existing_namespace(namespace: Obj, user: User, options: Obj, *, is_new: bool) -> None:
@@ -83,10 +104,6 @@ def _check_existing_namespace(namespace: Obj, user: User, options: Obj, *, is_ne
     # Without --namespace, it is named after the user, and an unrelated namespace may have that name.
     if is_new and not options["namespace"] and labels.get(CREATED_FOR) != user.name:
         raise WindlassError(f"{subject} exists; to give the user a role there, pass --namespace {user.namespace}")
-    if options["pod_security"] not in (None, labels.get(ENFORCE)):
-        raise WindlassError(f"{subject} exists, so --pod-security does not apply; set its label {ENFORCE}")
-    if labels.get(ENFORCE) not in ("restricted", "baseline"):
-        click.echo(f"warning: no Pod Security label keeps the pods of {subject} from root on the nodes", err=True)
     if MEMBER not in labels:
         risk = f"the pods of {subject} can use any priority, and what Queues guarantee to others"
         click.echo(f"warning: {risk}; to prevent that, give it the label {MEMBER}=true", err=True)
@@ -99,7 +116,7 @@ async def grant(client: Client, user: User, level: str | None, undo: AsyncExitSt
         await _set_grant(client, queue, user.namespace, is_granted=True)
         undo.push_async_callback(release_queues, client, user.namespace, user.queue)
     if not await find(client, api.NAMESPACES, user.namespace):
-        labels = {CREATED_FOR: user.name, MEMBER: "true", ENFORCE: level or LEVELS[0]}
+        labels = {CREATED_FOR: user.name, HAS_USERS: "true", MEMBER: "true", ENFORCE: level or LEVELS[0]}
         namespace = {"metadata": {"name": user.namespace, "labels": labels, "annotations": {PRIORITIES: ""}}}
         await client.create(api.NAMESPACES, namespace)
         undo.push_async_callback(client.delete, api.NAMESPACES, user.namespace)

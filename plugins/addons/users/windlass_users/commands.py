@@ -20,7 +20,8 @@ from windlass.commands import Columns, Connection, Seconds, plugin_options
 from windlass.documents import to_yaml
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.plugin.hostfs.files import atomic_file
-from windlass_users import access, namespaces
+from windlass_kinds.objects.access import CREATED_FOR
+from windlass_users import access, isolation, pod_security, priorities
 from windlass_users.tokens import NAME, PREFIX, SYSTEM, TOKEN, TYPE, User, digest_of
 
 LOCAL = re.compile(r"https://(127\.|\[::1]|localhost\b|10\.243\.)")  # loopback, and the default Node address
@@ -33,16 +34,29 @@ users = click.Group("users", help="Add, list and remove users.")
 @click.option("-n", "--namespace", help="Namespace, which may exist and be shared.  [default: a new one, NAME]")
 @click.option("--role", help="ClusterRole to grant in the namespace.  [default: edit]")
 @click.option("--queue", help="Let the namespace use this Queue, and make it the user's default for `windlass run`.")
-@click.option("--isolate", is_flag=True, help="Keep the pods of other namespaces from connecting to this one's.")
+@click.option(
+    "--isolate/--no-isolate",
+    default=None,
+    help="Keep the pods of other namespaces from connecting to this one's.  "
+    "[default: isolate; an existing namespace only from other users]",
+)
 @click.option(
     "--priority", multiple=True, metavar="CLASS", help="Grant only these PriorityClasses, or with '' none. Repeatable."
 )
-@click.option("--pod-security", type=click.Choice(access.LEVELS), help="For a new namespace.  [default: restricted]")
+@click.option(
+    "--pod-security",
+    type=click.Choice(access.LEVELS),
+    help="Level of the namespace. An existing one without a level needs it.  [default: restricted]",
+)
 @click.option("--ttl", type=Seconds(), default="365d", show_default=True, help="Lifetime of the kubeconfig.")
 @click.option("--server", help="URL at which the user reaches the cluster.  [default: its address]")
 @click.option("-o", "--output", type=click.Path(path_type=Path), help="File to write.  [default: NAME.kubeconfig]")
 @click.option("--renew", is_flag=True, help="Issue a new kubeconfig for an existing user, and revoke the old one.")
-@click.option("--keep-roles", is_flag=True, help="Accept that the user gets the roles that are already bound to NAME.")
+@click.option(
+    "--keep-roles",
+    is_flag=True,
+    help="Accept that the user gets the roles that are already bound to NAME, or to the namespace's ServiceAccounts.",
+)
 @plugin_options("windlass-users")
 async def add(client: Client, connection: Connection, name: str, **options: Any) -> None:
     """Give a person a namespace, a role and a kubeconfig."""
@@ -61,16 +75,19 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
     if exists and not (written and digest_of(written[0]) == user.digest):
         raise WindlassError(f"{path} exists, and is not the current kubeconfig of {name}; delete it, or pass --output")
     keeps_token = bool(user.digest) and not options["renew"]
-    is_adjustment = (options["isolate"] or options["priority"]) and not options["output"]
+    has_settings = options["isolate"] is not None or options["priority"] or options["pod_security"]
+    is_adjustment = has_settings and not options["output"]
     # Only the token's hash is stored, so its kubeconfig cannot be written again.
     if keeps_token and not (exists or is_adjustment):
         raise WindlassError(f"user {name} exists; --renew issues a new kubeconfig and revokes the old one")
     await access.check(client, user, options, is_new=not stored)
-    await namespaces.check_priorities(client, options["priority"])
+    namespace = await access.find(client, NAMESPACES, user.namespace)
+    level = await pod_security.level_to_set(client, namespace, user, options) if namespace else ""
+    await priorities.check_priorities(client, options["priority"])
     servers = await _servers(client, connection, options["server"])
     async with AsyncExitStack() as undo:
         if keeps_token:
-            settings = await _grant(client, user, options, undo)
+            settings = await _grant(client, user, namespace, level, options, undo)
             result = f"{path if exists else 'the kubeconfig'} is unchanged; --renew issues a new one"
         else:
             expires = rfc3339(datetime.now(UTC) + timedelta(seconds=options["ttl"]))
@@ -80,7 +97,7 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
                     record = {"metadata": {"name": PREFIX + name}, "type": TYPE, "stringData": asdict(user)}
                     await client.create(SECRETS, record, SYSTEM)
                     undo.push_async_callback(client.delete, SECRETS, PREFIX + name, SYSTEM)
-                settings = await _grant(client, user, options, undo)
+                settings = await _grant(client, user, namespace, level, options, undo)
                 user.digest = digest_of(token)
                 user.expires = expires
                 await client.patch(SECRETS, PREFIX + name, {"stringData": asdict(user)}, SYSTEM)
@@ -92,14 +109,21 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
         click.echo(line)
 
 
-async def _grant(client: Client, user: User, options: Obj, undo: AsyncExitStack) -> list[str]:
-    """Give a user what the options name, and return a line about each optional setting."""
-    await access.grant(client, user, options["pod_security"], undo)
+async def _grant(
+    client: Client, user: User, namespace: Obj, level: str, options: Obj, undo: AsyncExitStack
+) -> list[str]:
+    """Give a user what the options name, and return a line about each setting. A new `namespace` is {}."""
     lines = []
-    if options["isolate"]:
-        lines.append(await namespaces.isolate(client, user, undo))
+    if level:
+        lines.append(await pod_security.set_level(client, user.namespace, level, undo))
+    isolated_from = isolation.wanted_isolation(namespace, user, isolate=options["isolate"])
+    if namespace and isolated_from is not None:
+        await isolation.mark(client, namespace, undo)
+    await access.grant(client, user, options["pod_security"], undo)
+    if isolated_from is not None:
+        lines.append(await isolation.set_isolation(client, user, isolated_from, undo))
     if options["priority"]:
-        lines.append(await namespaces.grant_priorities(client, user, options["priority"], undo))
+        lines.append(await priorities.grant_priorities(client, user, options["priority"], undo))
     return lines
 
 
@@ -182,13 +206,13 @@ async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
     namespace = await access.find(client, NAMESPACES, user.namespace)
     others = await access.others_in(client, user)
     shared = f"also used by {others}" if others else "not from `windlass users add`"
-    is_own = not others and (not namespace or access.CREATED_FOR in labels_of(namespace))
+    is_own = not others and (not namespace or CREATED_FOR in labels_of(namespace))
     if delete_namespace and not is_own:
         raise WindlassError(f"nothing was removed: namespace {user.namespace} is {shared}; omit --delete-namespace")
     # The token is revoked first and the Secret deleted last, so that an interrupted command can be repeated.
     await client.patch(SECRETS, PREFIX + name, {"stringData": {"digest": ""}}, SYSTEM)
     click.echo(f"the kubeconfig of {name} is revoked, and its open sessions are closed")
-    await client.delete_collection(ROLEBINDINGS, user.namespace, label_selector=f"{access.CREATED_FOR}={name}")
+    await client.delete_collection(ROLEBINDINGS, user.namespace, label_selector=f"{CREATED_FOR}={name}")
     if not others:
         for line in await access.release_queues(client, user.namespace):
             click.echo(line)
@@ -196,7 +220,7 @@ async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
         # The user may have kept a token of one of these accounts.
         await access.revoke_account_tokens(client, user.namespace)
         if annotations_of(namespace).get(access.PRIORITIES):
-            await namespaces.set_priorities(client, user.namespace, "")
+            await priorities.set_priorities(client, user.namespace, "")
             click.echo(f"namespace {user.namespace} is no longer granted any priority")
     state = "are revoked" if is_own else f"stay valid, because it is {shared}"
     click.echo(f"the existing ServiceAccount tokens of namespace {user.namespace} {state}")

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
-from windlass import AdmissionRequest
+from windlass import AdmissionRequest, Attributes
 from windlass.apimachinery.names import HOST_ADDRESS, HOST_DEVICES
 from windlass.errors import ErrorDetails, FieldError, ForbiddenError, InvalidError
 from windlass.kinds import invalid
@@ -17,6 +17,7 @@ from windlass.logs import get_logger
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass_admission.pod_security.levels import LEVELS, MODES, VERSION
 from windlass_admission.pod_security.standards import LATEST, containers, violations
+from windlass_kinds.objects.access import HAS_USERS
 from windlass_kinds.objects.docker_volumes import REQUEST
 
 PREFIX = "pod-security.kubernetes.io/"
@@ -74,6 +75,7 @@ class PodSecurity:
     exemptions: Exemptions = Exemptions()
     name: ClassVar[str] = "PodSecurity"
     keeps_schema: ClassVar[bool] = True
+    validates_connect: ClassVar[bool] = True
     admits: ClassVar[Sequence[str]] = (
         "services",
         "services/status",
@@ -127,7 +129,9 @@ class PodSecurity:
         if request.obj is None:
             return
         what = (request.group, request.resource)
-        if what == ("", "namespaces") and not request.subresource:
+        if request.operation == "CONNECT":
+            self._check_entry(request)
+        elif what == ("", "namespaces") and not request.subresource:
             self._check_namespace(request, request.obj)
         elif what == ("", "pods") and _needs_check(request):
             self._check_pod(request, request.obj)
@@ -165,6 +169,24 @@ class PodSecurity:
         if violated := enforced.violations_of(pod):
             raise ForbiddenError(f'pods "{request.name}" is forbidden: violates PodSecurity "{enforced}": {violated}')
         self._warn_and_audit(request, labels, pod)
+
+    def _check_entry(self, request: AdmissionRequest) -> None:
+        """Keep a namespace's users out of a pod that predates its level, and would make them root on the node."""
+        if request.resource != "pods" or request.subresource not in ("exec", "attach"):
+            return
+        labels = _namespace_labels(request)
+        if HAS_USERS not in labels or self.policy(labels, "enforce").level == "privileged":
+            return
+        pod = request.reader.get("pods", request.namespace, request.name) or {}
+        violated = Policy("baseline").violations_of(pod)
+        if not violated or self._exempt(request, pod.get("spec") or {}):
+            return
+        everywhere = Attributes(request.user, "create", "", "v1", "pods", request.subresource)
+        if request.authorize and not request.authorize(everywhere).allowed:
+            raise ForbiddenError(
+                f'pods "{request.name}" is forbidden: only a user with cluster-wide rights may enter a pod that '
+                f'violates PodSecurity "baseline": {violated}'
+            )
 
     def _check_template(self, request: AdmissionRequest, obj: Mapping[str, Any]) -> None:
         template = _template(obj)

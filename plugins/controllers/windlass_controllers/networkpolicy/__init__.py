@@ -6,4 +6,6 @@
    passes them to the policy driver. A new pod's containers wait until the driver has applied them.
 3. The driver keeps one nftables table. Pods are elements of sets and maps, so rules change only when a policy
    changes.
+
+`isolation.py` is another controller. It maintains the policies that isolate users' namespaces.
 """

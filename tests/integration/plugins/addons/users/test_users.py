@@ -18,6 +18,7 @@ from tests.support.command_line import run_windlass
 from windlass import ApiError, Credentials, ForbiddenError, Resource, UnauthorizedError, UnavailableError
 from windlass.apis.resources import CONFIGMAPS, NODES, PODS, SECRETS, SERVICEACCOUNTS
 from windlass.client import Client, load_kubeconfig
+from windlass_kinds.objects.access import HAS_USERS, isolation_of
 from windlass_users import access
 from windlass_users.tokens import Tokens, digest_of
 
@@ -195,8 +196,7 @@ def test_service_account_tokens_are_revoked_unless_the_namespace_is_shared(clust
 def test_only_a_namespace_that_add_created_and_nobody_uses_is_deleted(cluster, run, name):
     add_namespace(cluster, name)
     assert "pass --namespace" in run(f"add {name}", fails=True)
-    assert "does not apply" in run(f"add {name} -n {name} --pod-security baseline", fails=True)
-    assert "no Pod Security label" in run(f"add {name} -n {name}")
+    run(f"add {name} -n {name} --pod-security baseline")
     assert "not from `windlass users add`" in run(f"remove {name} --delete-namespace", fails=True)
     assert whoami(name) == name
 
@@ -250,6 +250,8 @@ def test_existing_roles_are_not_inherited_silently_nor_deleted(cluster, run, nam
         ("NAME --role absent", '"absent" not found'),
         ("NAME --queue absent", '"absent" not found'),
         ("NAME --priority absent --isolate", "there is no PriorityClass absent"),
+        ("NAME -n default --queue NAME", "has no Pod Security level"),
+        ("NAME -n default --no-isolate", "has no Pod Security level"),
         ("NAME -n kube-system", "can control the cluster"),
         ("NAME -n Not_Valid --queue NAME", "Not_Valid"),
         ("NAME -o absent/file", "cannot write absent/file"),
@@ -257,7 +259,7 @@ def test_existing_roles_are_not_inherited_silently_nor_deleted(cluster, run, nam
         ("NAME --server 192.0.2.10", "expected a URL"),
         ("NAME --ttl 999999999d", "at most 3650d"),
         ("NAME --renew", "there is no user"),
-        ("NAME -n default --queue NAME-other", "already exists"),
+        ("NAME -n default --queue NAME-other --pod-security baseline", "already exists"),
     ],
 )
 def test_a_failure_leaves_nothing(cluster, run, name, arguments, message):
@@ -269,6 +271,7 @@ def test_a_failure_leaves_nothing(cluster, run, name, arguments, message):
     assert [names(cluster, plural) for plural in ("secrets", "rolebindings")] == before
     assert granted(cluster, name) == granted(cluster, f"{name}-other") == ["kube-public"]
     assert name not in names(cluster, "namespaces")
+    assert list(cluster.get("namespaces", "default")["metadata"]["labels"]) == ["kubernetes.io/metadata.name"]
     assert not list(Path().iterdir())
 
 
@@ -342,20 +345,83 @@ def test_a_plugin_keeps_its_command_named_users(tmp_path, monkeypatch):
     assert done.stdout == "theirs\n", done.stderr
 
 
-def test_a_namespace_is_isolated_also_after_the_kubeconfig_was_sent(cluster, run, name):
-    run(f"add {name} -o sent.kubeconfig")
-    assert not names(cluster, "networkpolicies", name)
+def isolation(cluster, namespace):
+    return [isolation_of(policy) for policy in cluster.list("networkpolicies", namespace)]
+
+
+def add_pod(cluster, namespace, **container):
+    spec = {"containers": [{"name": "main", "image": "app", **container}]}
+    cluster.apply(
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app", "namespace": namespace}, "spec": spec}
+    )
+    running = {"status": {"phase": "Running"}}
+    cluster.run(lambda client: client.patch(PODS, "app", running, namespace, subresource="status"))
+
+
+def test_a_namespace_is_isolated_until_that_is_turned_off(cluster, run, name):
+    assert "is isolated from the pods of other namespaces" in run(f"add {name} -o sent.kubeconfig")
+    assert isolation(cluster, name) == ["all"]
+    assert "is not isolated" in run(f"add {name} --no-isolate")
+    run(f"add {name}-b -n {name}")
+    assert isolation(cluster, name) == []
     for _ in range(2):
         assert "is isolated" in run(f"add {name} --isolate")
-    [policy] = cluster.list("networkpolicies", name)
-    assert policy["spec"] == {
-        "podSelector": {},
-        "policyTypes": ["Ingress"],
-        "ingress": [{"from": [{"podSelector": {}}]}],
-    }
+    assert isolation(cluster, name) == ["all"]
     assert (whoami("sent"), Path(f"{name}.kubeconfig").exists()) == (name, False)
-    cluster.patch("networkpolicies", policy["metadata"]["name"], {"spec": {"ingress": [{}]}}, name)
+    cluster.patch("networkpolicies", "windlass-isolation", {"metadata": {"labels": None}}, name)
     assert "has other rules" in run(f"add {name} --isolate", fails=True)
+
+
+def test_an_existing_namespace_needs_a_level_unless_the_user_only_reads(cluster, run, name):
+    add_namespace(cluster, name)
+    add_pod(cluster, name, securityContext={"privileged": True})
+    run(f"add {name}-reader -n {name} --role view")
+    assert list(cluster.get("namespaces", name)["metadata"]["labels"]) == ["kubernetes.io/metadata.name"]
+    assert "--pod-security" in run(f"add {name} -n {name}", fails=True)
+    output = run(f"add {name} -n {name} --isolate")
+    assert 'app: privileged (container "main"' in output
+    assert "now has the Pod Security level baseline" in output
+    assert cluster.get("namespaces", name)["metadata"]["labels"][access.ENFORCE] == "baseline"
+    entry = f"/api/v1/namespaces/{name}/pods/app/exec"
+    with pytest.raises(ForbiddenError, match='enter a pod that violates PodSecurity "baseline": privileged'):
+        call(name, lambda client: client.raw("POST", entry, params={"command": "id", "stdout": "true"}))
+    assert "has the level baseline" in run(f"add {name}-b -n {name} --pod-security privileged", fails=True)
+
+
+@pytest.mark.windlass(
+    nodes=0, scheduler=False, controllers=[], config={"windlass-pod-security": {"enforce": "baseline"}}
+)
+def test_the_default_level_of_the_cluster_is_enough(windlass_cluster, run, name):
+    run(f"add {name} -n default", kubeconfig=windlass_cluster.kubeconfig)
+    assert access.ENFORCE not in windlass_cluster.get("namespaces", "default")["metadata"]["labels"]
+
+
+def test_the_cluster_wide_roles_of_service_accounts_are_not_given_silently(cluster, run, name):
+    add_namespace(cluster, name)
+    subjects = [{"kind": "ServiceAccount", "name": "operator", "namespace": name}]
+    spec = {"roleRef": {"kind": "ClusterRole", "name": "admin"}, "subjects": subjects}
+    cluster.apply({"apiVersion": RBAC, "kind": "ClusterRoleBinding", "metadata": {"name": name}, **spec})
+    line = f"add {name} -n {name} --pod-security baseline"
+    assert f"ServiceAccounts in namespace {name}, from {name};" in run(line, fails=True)
+    run(f"{line} --keep-roles")
+
+
+def test_an_existing_namespace_keeps_its_clients_and_those_that_lose_access_are_named(cluster, run, name):
+    shop, frontend = f"{name}-shop", f"{name}-frontend"
+    run(f"add {name}-b --pod-security baseline")
+    for namespace in (shop, frontend):
+        add_namespace(cluster, namespace)
+    for namespace in (shop, frontend, f"{name}-b"):
+        add_pod(cluster, namespace)
+    output = run(f"add {name} -n {shop} --pod-security baseline")
+    assert re.search(f"pods of namespace .*{name}-b may no longer connect to those of namespace {shop};", output)
+    assert frontend not in output
+    assert isolation(cluster, shop) == ["users"]
+    output = run(f"add {name}-c -n {frontend} --pod-security baseline --no-isolate")
+    assert re.search(f"pods of namespace {frontend} may no longer connect to those of namespace .*{shop}", output)
+    assert HAS_USERS in cluster.get("namespaces", frontend)["metadata"]["labels"]
+    assert frontend in run(f"add {name} --isolate")
+    assert isolation(cluster, shop) == ["all"]
 
 
 def test_priorities_are_replaced_kept_and_removed_with_the_user(cluster, run, name):

@@ -9,7 +9,8 @@ The features attach in these ways:
 - A resource or subresource with its own handlers, such as `binding/`, `eviction/`, `connections/` and `manifests/`.
   `eviction/` is a short example.
 - A *commit wrapper*, which reserves something before a write and releases it if the commit fails: `quota/` and
-  `services/`. A store commits one object at a time, so no transaction could do that.
+  `services/`. A store commits one object at a time, so no transaction could do that. `tenancy/` uses one to check
+  other objects under a lock.
 - Admission that users configure with objects: `webhooks/` and `policies/`, which share `dynamic_admission/`.
 - Kinds and groups that appear while the server runs: `crds/` and `aggregation/`.
 - Middleware, such as `flowcontrol/`.

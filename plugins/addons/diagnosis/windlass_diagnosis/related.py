@@ -1,6 +1,6 @@
 """Finds the objects that can keep one object from working."""
 
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from contextlib import suppress
 
 from windlass import Obj, ObjView, Resource
@@ -8,6 +8,7 @@ from windlass.apis.resources import INGRESSES, JOBS, NODES, PERSISTENTVOLUMECLAI
 from windlass.objects import from_labels
 from windlass_diagnosis.owners import is_workload, jobs_of, owners_of, pods_of, template_of
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
+from windlass_kinds.objects.access import backends_of
 from windlass_kinds.objects.volumes import claims_of, unsent_writes
 
 Found = tuple[Resource, Obj]
@@ -37,15 +38,6 @@ def selects_template(service: ObjView, workload: ObjView) -> bool:
     """Return whether a Service selects the pods that a workload creates."""
     selector = service["spec"].get("selector")
     return bool(selector) and from_labels(selector).matches(template_of(workload).get("metadata", {}).get("labels"))
-
-
-def backends_of(ingress: ObjView) -> Iterator[Obj]:
-    """Yield the name and port of each Service that an Ingress refers to."""
-    spec = ingress.get("spec") or {}
-    paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
-    for backend in (spec.get("defaultBackend") or {}, *(path["backend"] for path in paths)):
-        if backend.get("service"):
-            yield backend["service"]
 
 
 async def _visit(resource: Resource, obj: Obj, cluster: ClusterReader, found: dict[str, Found]) -> None:

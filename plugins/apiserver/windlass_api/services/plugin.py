@@ -12,7 +12,8 @@ SERVICES = ("kinds/Service",)
 # Without the allocator, a user could claim any address and receive its traffic.
 register_kinds = kinds_hook("windlass_kinds.core.v1.services.service", requires=("commit_wrappers/service-addresses",))
 register_commit_wrappers = hook(
-    part("service-addresses", "windlass_api.services.allocation:build", "allocates cluster IPs and node ports")
+    part("tenancy", "windlass_api.tenancy.guard:TenancyGuard", "keeps users from others' hosts and addresses"),
+    part("service-addresses", "windlass_api.services.allocation:build", "allocates cluster IPs and node ports"),
 )
 register_server_controllers = hook(
     part(

@@ -3,11 +3,13 @@
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 from windlass import ObjView
+from windlass.objects import canonical_ip
 from windlass_hostlib.holds import wait_seconds_of
 from windlass_network.ingress.model import Backend, Cluster, Problem
-from windlass_network.services.martians import martian
+from windlass_network.services.martians import is_within, martian
 
 SERVICE_NAME = re.compile(r"(?P<name>[^.]+)\.(?P<namespace>[^.]+)\.svc(\.cluster\.local)?")
 """A Service's DNS name. The host's resolver does not know these."""
@@ -111,7 +113,22 @@ class Backends:
         addresses = self._cluster.addresses.get(host)
         if addresses is not None and not addresses:
             self._warn(ingress, "HostNotFound", f"the name {host} does not resolve on the host of the ingress")
-        return [(address, port) for address in addresses or ()]
+        # Whoever controls the name could otherwise publish any pod, since no policy shuts out the ingress's node.
+        inside = [address for address in addresses or () if self._is_in_cluster(address)]
+        for address in inside:
+            message = f"{host} leads to {address} in the cluster, which is skipped; write NAME.NAMESPACE.svc instead"
+            self._warn(ingress, "InvalidEndpoint", message)
+        return [(address, port) for address in addresses or () if address not in inside]
+
+    def _is_in_cluster(self, address: str) -> bool:
+        if martian(address):  # it is skipped for that reason
+            return False
+        return canonical_ip(address) in self._cluster_ips or is_within(address, self._cluster.pod_cidrs)
+
+    @cached_property
+    def _cluster_ips(self) -> set[str]:
+        specs = (service.get("spec") or {} for service in self._cluster.services.values())
+        return {canonical_ip(address) for spec in specs for address in spec.get("clusterIPs") or ()}
 
 
 def _of_one_family(slices: Sequence[ObjView], spec: ObjView) -> Sequence[ObjView]:

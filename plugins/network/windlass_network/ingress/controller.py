@@ -44,6 +44,10 @@ SECRET_SELECTOR = "type!=helm.sh/release.v1"  # noqa: S105 - a field selector
 log = get_logger(__name__)
 
 
+def _pod_cidrs(node: ObjView) -> Sequence[str]:
+    return (node.get("spec") or {}).get("podCIDRs") or ()
+
+
 class IngressController:
     """The loops. `class_name` is the IngressClass that is created if it is missing, and that has the settings.
 
@@ -73,6 +77,9 @@ class IngressController:
         self._slices = Informer(client, ENDPOINTSLICES, clock=clock)
         self._secrets = Informer(client, SECRETS, clock=clock, field_selector=SECRET_SELECTOR)
         self._informers = (self._ingresses, self._classes, self._services, self._slices, self._secrets)
+        self._nodes = Informer(client, NODES, clock=clock)
+        self._nodes.add_index("pod-cidr", _pod_cidrs)
+        self._nodes.on_event(self._on_node)
         self._data_dir = data_dir
         self._reachability: ReachabilityMonitor | None = None
         self._holds = Holds[str](clock)
@@ -92,7 +99,8 @@ class IngressController:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._recorder.run(), name="events")
             group.create_task(self._nginx.run(), name="nginx")
-            for informer in self._informers:
+            # Planning does not wait for the Nodes: an API server of an earlier release does not let it list them.
+            for informer in (*self._informers, self._nodes):
                 group.create_task(informer.run(), name=f"informer {informer.resource.plural}")
             for informer in self._informers:
                 await informer.wait_synced()
@@ -105,6 +113,10 @@ class IngressController:
             group.create_task(self._resolver.run(), name="resolver")
             group.create_task(self._keep_configured(), name="configuration")
             await self._keep_planning()
+
+    def _on_node(self, _event_type: str, old: ObjView | None, new: ObjView | None) -> None:
+        if _pod_cidrs(old or {}) != _pod_cidrs(new or {}):
+            self._changed.set()
 
     async def _ensure_class(self) -> None:
         """Create the IngressClass unless one of that name exists.
@@ -135,11 +147,9 @@ class IngressController:
                 await self._until_probing_toggled()
 
     async def _probe(self, directory: Path) -> None:
-        # Planning does not wait for this informer: an API server of an earlier release does not let it list Nodes.
-        nodes = Informer(self._client, NODES, clock=self._clock)
-        self._reachability = ReachabilityMonitor(nodes, self._slices, self._clock, directory=directory)
+        self._reachability = ReachabilityMonitor(self._nodes, self._slices, self._clock, directory=directory)
         self._reachability.on_change(lambda _slices: self._changed.set())
-        await first(self._reachability.run(), nodes.run())
+        await self._reachability.run()
 
     def _is_probing_enabled(self) -> bool:
         options, _problems = read_options(self._classes.get("", self._class_name))
@@ -167,6 +177,7 @@ class IngressController:
             addresses=dict(self._resolver.addresses),
             ingress_class=self._classes.get("", self._class_name),
             held_until=self._held_until(services, slices) if self._nginx.lua_modules else {},
+            pod_cidrs=sorted(self._nodes.index_values("pod-cidr")),
         )
 
     def _held_until(self, services: Mapping[str, ObjView], slices: Mapping[str, Sequence[ObjView]]) -> dict[str, int]:

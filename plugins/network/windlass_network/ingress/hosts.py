@@ -6,6 +6,7 @@ a TLS entry) yields to the rules of other namespaces, and leads only to routes o
 
 from dataclasses import dataclass, field
 
+from windlass_kinds.objects.access import wildcard_of
 from windlass_network.ingress.challenges import is_challenge_path
 from windlass_network.ingress.routes import Route, Rules
 
@@ -98,8 +99,3 @@ class Hosts:
             if found.is_serving:
                 return found
         return None
-
-
-def wildcard_of(name: str) -> str:
-    """Return the wildcard that includes a host. It stands for exactly one label."""
-    return f"*.{name.partition('.')[2]}"

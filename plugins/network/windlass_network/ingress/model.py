@@ -246,6 +246,7 @@ class Cluster:
     addresses: Mapping[str, Sequence[str]] = field(default_factory=dict)
     ingress_class: ObjView | None = None
     held_until: Mapping[str, int] = field(default_factory=dict)
+    pod_cidrs: Sequence[str] = ()
 
 
 def default_class(classes: Sequence[ObjView]) -> str:

@@ -19,13 +19,14 @@ from dataclasses import replace
 from windlass import ObjView
 from windlass.apimachinery.meta import key_of
 from windlass.objects import labels_of
+from windlass_kinds.objects.access import wildcard_of
 from windlass_network.ingress.annotations.options import read_options
 from windlass_network.ingress.annotations.reader import CLOSED
 from windlass_network.ingress.annotations.settings import parse_annotations
 from windlass_network.ingress.backends import Backends
 from windlass_network.ingress.challenges import thumbprint_for
 from windlass_network.ingress.config.size import MIN_ENTRY_BYTES, TLS_NAME_BYTES
-from windlass_network.ingress.hosts import Host, Hosts, RouteKey, wildcard_of
+from windlass_network.ingress.hosts import Host, Hosts, RouteKey
 from windlass_network.ingress.model import HOST, Certificate, Cluster, IngressPlan, Problem, Redirect
 from windlass_network.ingress.routes import Route, Rules
 from windlass_network.ingress.sites import Sites

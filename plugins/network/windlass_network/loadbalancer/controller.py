@@ -18,13 +18,15 @@ from typing import Any
 
 from windlass import NotFoundError, Obj, ObjView
 from windlass.apimachinery.meta import key_of
-from windlass.apis.resources import ENDPOINTSLICES, NODES, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NODES, PODS, SERVICES
 from windlass.client import WorkQueue, reconcile_loop
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES, balancer_records
 from windlass_hostlib.reachability.topology import internal_ips
+from windlass_kinds.objects.access import HAS_USERS
 from windlass_network.contests import REASON, Contests
+from windlass_network.loadbalancer.host_ports import foreign_host_ports
 from windlass_network.loadbalancer.node_addresses import assigned_addresses, check_ports, choose_node_addresses
 from windlass_network.loadbalancer.plan import (
     API_ADDRESS_CLASS,
@@ -80,6 +82,8 @@ class LoadBalancerController:
         self._services = context.informers.informer(SERVICES)
         self._slices = context.informers.informer(ENDPOINTSLICES)
         self._nodes = context.informers.informer(NODES)
+        self._namespaces = context.informers.informer(NAMESPACES)
+        self._pods = context.informers.informer(PODS)
         self._slices.add_index("balanced", _service_of)
         self._services.add_index("balancer-ip", balancer_ips)
         self._services.add_index("balancer", lambda service: ["ours"] if is_ours(service, self._class) else [])
@@ -94,7 +98,7 @@ class LoadBalancerController:
 
     async def run(self) -> None:
         """Reconcile until cancelled."""
-        for informer in (self._services, self._slices, self._nodes):
+        for informer in (self._services, self._slices, self._nodes, self._namespaces, self._pods):
             await informer.wait_synced()
         stops = [
             self._services.on_event(self._on_service, replay=True),
@@ -286,6 +290,9 @@ class LoadBalancerController:
     def _reserved_ports(self, service: Obj, nodes: Sequence[Obj]) -> dict[str, str]:
         """Return ports that are in use on the Nodes even while nothing listens on them, with their users."""
         reserved = {}
+        namespace = service["metadata"]["namespace"]
+        if HAS_USERS in labels_of(self._namespaces.get("", namespace) or {"metadata": {}}):
+            reserved = foreign_host_ports(namespace, self._services.list(), self._pods.list())
         for port in ports_of(service["spec"]):
             for other in self._services.by_index("node-port", port):
                 if key_of(other) != key_of(service):

@@ -117,12 +117,14 @@ async def test_an_unreachable_node_gets_no_requests_unless_probing_is_off(cluste
     await cluster.eventually(lambda: nginx.plan.upstreams == {"default.web.80": ["10.0.2.2:8080", "10.0.3.2:8080"]})
 
 
-async def test_an_external_name_is_resolved(cluster, nginx):
+async def test_an_external_name_is_resolved_unless_it_leads_to_a_pod(cluster, nginx):
     spec = {"type": "ExternalName", "externalName": "192.0.2.7"}
     await cluster.client.delete(SERVICES, "web", "default")
     await cluster.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
     await create(cluster, "good", "a.example")
     await cluster.eventually(lambda: nginx.plan and nginx.plan.upstreams == {"default.web.80": ["192.0.2.7:80"]})
+    await cluster.client.patch(NODES, "n1", {"spec": {"podCIDRs": ["192.0.2.0/24"]}})
+    await cluster.eventually(lambda: nginx.plan.upstreams == {"default.web.80": []})
 
 
 async def test_our_class_is_the_default_unless_there_is_one(cluster, nginx):

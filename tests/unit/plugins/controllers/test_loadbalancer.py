@@ -5,9 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from windlass.apimachinery.names import CONTROL_PLANE_LABEL
-from windlass.apis.resources import EVENTS, NODES, SERVICES
+from windlass.apimachinery.names import CONTROL_PLANE_LABEL, HOST_ADDRESS
+from windlass.apis.resources import EVENTS, NAMESPACES, NODES, PODS, SERVICES
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES, balancer_records
+from windlass_kinds.rules.isolation import HAS_USERS
 from windlass_network.contests import MAX_WRITES
 from windlass_network.loadbalancer.controller import LoadBalancerController
 from windlass_network.loadbalancer.plan import API_ADDRESS_CLASS, EXCLUDED
@@ -235,6 +236,27 @@ async def test_a_port_of_the_nodes_has_one_owner(cluster):
     await gets(cluster, "udp", "192.0.2.2")
     await cluster.client.patch(SERVICES, "web", {"spec": {"ports": [{"port": 81}]}}, "default")
     await gets(cluster, "another", "192.0.2.1", "192.0.2.2")
+
+
+async def test_a_user_gets_no_host_port_of_another_namespace(cluster):
+    client = cluster.client
+    await client.patch(NAMESPACES, "default", {"metadata": {"labels": {HAS_USERS: "true"}}})
+    for namespace, port, address in (
+        ("kube-system", 81, "0.0.0.0"),
+        ("kube-system", 82, "127.0.0.1"),
+        ("default", 83, ""),
+    ):
+        metadata = {"name": f"published-{port}", "annotations": {HOST_ADDRESS: address}}
+        await client.create(SERVICES, {"metadata": metadata, "spec": {"ports": [{"port": port}]}}, namespace)
+        ports = [{"containerPort": 80, "hostPort": port + 10, "hostIP": address}]
+        spec = {"containers": [{"name": "main", "image": "app", "ports": ports}]}
+        await client.create(PODS, {"metadata": {"name": metadata["name"]}, "spec": spec}, namespace)
+    await without_pools(cluster)
+    for port, kind in ((81, "Service"), (91, "pod")):
+        await make(cluster, f"web-{port}", ports=[{"port": port}])
+        assert f"is used by {kind} kube-system/published-81" in await why_it_waits(cluster, f"web-{port}")
+    await make(cluster, "free", ports=[{"name": f"p{port}", "port": port} for port in (82, 83, 92, 93)])
+    await gets(cluster, "free", "192.0.2.1", "192.0.2.2")
 
 
 async def test_an_address_from_another_controller_stays(cluster):

@@ -19,8 +19,8 @@ from windlass_diagnosis.ports import (
 )
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, Socket
-from windlass_diagnosis.related import backends_of
 from windlass_diagnosis.wording import labels_text, listed
+from windlass_kinds.objects.access import backends_of
 
 LISTEN_SECONDS = 15.0
 SLOW_LISTEN_SECONDS = 120.0

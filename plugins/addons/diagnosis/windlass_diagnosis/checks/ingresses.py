@@ -7,10 +7,11 @@ from windlass import Obj, ObjView
 from windlass.apis.resources import INGRESSCLASSES, SECRETS, SERVICES
 from windlass.objects import annotations_of
 from windlass_diagnosis.checks import contests
+from windlass_diagnosis.checks.ingress_access import blocked_by_policy, shared_host
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError, time_of
-from windlass_diagnosis.related import backends_of
 from windlass_diagnosis.wording import did_you_mean, event_line, listed
+from windlass_kinds.objects.access import backends_of
 
 CREATION_SECONDS = 5.0
 """The Service or the Secret may come later in the same manifest."""
@@ -34,7 +35,9 @@ async def examine(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
     """Yield what keeps an Ingress from serving its hosts."""
     if not _has_address(ingress):
         yield Pending("no address")
-    for step in (_controller, _second_controller, _backends, _certificates, _rejected_parts):
+    async for problem in shared_host(ingress, cluster):
+        yield problem
+    for step in (_controller, _second_controller, _backends, blocked_by_policy, _certificates, _rejected_parts):
         with suppress(UnreadableError):  # a viewer may not read Secrets, but should get the other results
             async for problem in step(ingress, cluster):
                 yield problem if cluster.age(ingress) >= CREATION_SECONDS else Pending(problem.cause)

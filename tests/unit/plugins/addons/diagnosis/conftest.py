@@ -28,7 +28,11 @@ class FixedCluster(ClusterReader):
     async def find(self, resource, namespace="", label_selector=""):
         if resource.plural in self.forbidden:
             raise self.skip(resource.plural, "forbidden")
-        own = [obj for obj in self.objects if f"{obj['kind'].lower()}s".replace("ys", "ies") == resource.plural]
+        own = [
+            obj
+            for obj in self.objects
+            if f"{obj['kind'].lower()}s".replace("ys", "ies").replace("sss", "sses") == resource.plural
+        ]
         own = [obj for obj in own if namespace in ("", obj["metadata"]["namespace"])]
         return [obj for obj in own if parse_label_selector(label_selector).matches(labels_of(obj))]
 

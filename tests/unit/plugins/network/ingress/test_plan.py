@@ -67,15 +67,18 @@ def test_with_lua_the_configuration_does_not_depend_on_services_or_endpoints():
         (external("next.shop.svc.cluster.local."), ["10.0.0.3:8080"], []),
         (external("web.shop.svc"), [], ["ServiceNotFound"]),
         (external("local.example"), [], ["InvalidEndpoint"]),
+        (external("pod.example"), ["192.0.2.1:80"], ["InvalidEndpoint"]),
+        (external("service.example"), [], ["InvalidEndpoint"]),
         (external("gone.example"), [], ["HostNotFound"]),
         (external("pending.example"), [], []),
     ],
 )
 def test_kinds_of_services(spec, addresses, problems):
     slices = [slice_of("web", "10.0.0.1"), slice_of("next", "10.0.0.3")]
-    objects = cluster(ingress(), services=[service(**spec), service("next")], slices=slices)
+    objects = cluster(ingress(), services=[service(**spec), service("next", clusterIPs=["fd00::5"])], slices=slices)
     known = {"out.example": ["192.0.2.1"], "local.example": ["127.0.0.1"], "gone.example": []}
-    found = plan_ingress(replace(objects, addresses=known), read_certificate)
+    known |= {"pod.example": ["10.0.0.3", "192.0.2.1"], "service.example": ["fd00::5"]}
+    found = plan_ingress(replace(objects, addresses=known, pod_cidrs=["10.0.0.0/24"]), read_certificate)
     assert (found.upstreams, reasons(found)) == ({"shop.web.80": addresses}, problems)
 
 

@@ -8,10 +8,12 @@ from packaging.version import Version
 from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.rollouts.upgrade.defaults import runtime_handlers, servers
+from windlass_cluster.rollouts.upgrade.defaults import ingress_backends, isolation, runtime_handlers, servers
 from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
+    ingress_backends.find,
+    isolation.find,
     runtime_handlers.find,
     servers.find,
 ]

@@ -1,0 +1,102 @@
+"""An upgrade names the connections that the isolation of users would stop, and no others."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from windlass_cluster.rollouts.upgrade.defaults import ingress_backends, isolation
+from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE, Survey
+from windlass_kinds.rules.ingress_hosts import NGINX
+from windlass_kinds.rules.isolation import CREATED_FOR, HAS_USERS, ISOLATION_POLICY, OWN_PODS_ONLY
+
+OF_ANN = {CREATED_FOR: "ann"}
+
+
+def named(key, labels=None, annotations=None, **fields):
+    namespace, _, name = key.rpartition("/")
+    metadata = {"namespace": namespace, "name": name, "labels": labels or {}, "annotations": annotations or {}}
+    return {"metadata": metadata, **fields}
+
+
+def pod(key, *args, ip="10.244.0.9", phase="Running", **spec):
+    status = {"phase": phase, "podIPs": [{"ip": ip}]}
+    return named(key, {"app": key.rpartition("/")[2]}, spec={"containers": [{"args": args}], **spec}, status=status)
+
+
+def policy(*rules):
+    return named("ann/own", spec={"podSelector": {}, "policyTypes": ["Ingress"], "ingress": list(rules)})
+
+
+def check(module=isolation, *, joined=False, **objects):
+    defaults = {
+        "namespaces": [named("ann", OF_ANN), named("shop")],
+        "services": [
+            named("ann/db", spec={"selector": {"app": "db"}, "clusterIPs": ["10.96.0.5"]}),
+            named("shop/alias", spec={"externalName": "db.ann.svc.cluster.local"}),
+        ],
+        "configmaps": [named("shop/settings", data={"url": "\ndb.ann:5432"})],
+        "pods": [pod("shop/web", "http://db.ann/")],
+    }
+    served = defaults | objects
+    served["pods"] = [*served["pods"], pod("ann/db", ip="10.244.0.5")]
+    api = SimpleNamespace(get=lambda path: {"items": served.get(path.rpartition("/")[2])})
+    return list(module.find(Survey(SimpleNamespace(joined=joined), None, api)))
+
+
+@pytest.mark.parametrize(
+    ("client", "is_named"),
+    [
+        (pod("shop/web", "db-0.db.ann.svc.cluster.local"), True),
+        (pod("shop/web", "10.96.0.5:5432"), True),
+        (pod("shop/web", "10.244.0.5"), True),
+        (pod("shop/web", "--host=alias"), True),
+        (pod("shop/web", volumes=[{"configMap": {"name": "settings"}}]), True),
+        (pod("shop/web", "10.244.0.50", "mydb.ann", "db.anna", "db.ann.example.com"), False),
+        (pod("shop/web", "db.ann", phase="Succeeded"), False),
+        (pod("shop/web", "db.ann", hostNetwork=True), False),
+        (pod("ann/web", "db.ann"), False),
+    ],
+)
+def test_a_running_client_in_another_namespace_is_named(client, is_named):
+    assert ["pod shop/web names one of its servers" in message for message in check(pods=[client])] == [True] * is_named
+
+
+def test_each_remedy_ends_the_conflict():
+    assert check()
+    assert not check(joined=True)
+    assert not check(namespaces=[named("ann", {**OF_ANN, HAS_USERS: "true"})])
+    assert not check(namespaces=[named("ann", OF_ANN, {ACCEPTED: RELEASE})])
+    assert not check(networkpolicies=[policy({})])
+    assert not check(clusterrolebindings=[{"subjects": [{"kind": "ServiceAccount", "namespace": "shop"}]}])
+
+
+def test_a_shared_namespace_loses_only_other_users():
+    bindings = [named("ann/binding", OF_ANN, roleRef={"name": "edit"})]
+    assert not check(namespaces=[named("ann"), named("shop")], rolebindings=bindings)
+    assert check(namespaces=[named("ann"), named("shop", {CREATED_FOR: "bob"})], rolebindings=bindings)
+
+
+@pytest.mark.parametrize(
+    ("policies", "is_named"),
+    [
+        ([], False),
+        ([policy({"from": [{"namespaceSelector": {"matchLabels": {"a": "b"}}}]})], True),
+        ([policy({"ports": [{"port": 80}]})], True),
+        ([policy({"ports": [{"port": 80}]}, {"from": [{"podSelector": {}}]})], False),
+    ],
+)
+def test_a_policy_that_added_to_the_earlier_isolation_is_named(policies, is_named):
+    earlier = named(f"ann/{ISOLATION_POLICY}", OF_ANN, spec=OWN_PODS_ONLY)
+    found = check(networkpolicies=[earlier, *policies], pods=[pod("ann/web"), pod("shop/web", "db.ann")])
+    assert ["networkpolicy ann/own selects" in message for message in found] == [True] * is_named
+
+
+@pytest.mark.parametrize(("host", "count"), [("10.96.0.5", 1), ("10.244.0.7", 1), ("192.0.2.7", 0), ("db.ann.svc", 0)])
+def test_an_ingress_that_names_an_address_in_the_cluster_is_named(host, count):
+    services = [named("ann/db", spec={"clusterIPs": ["10.96.0.5"]}), named("shop/alias", spec={"externalName": host})]
+    nodes = [named("n1", spec={"podCIDRs": ["10.244.0.0/24"]})]
+    for ingress in (
+        named("shop/web", spec={"defaultBackend": {"service": {"name": "alias"}}}),
+        named("shop/web", annotations={NGINX + "auth-url": f"http://{host}:4180/auth"}),
+    ):
+        assert len(check(ingress_backends, ingresses=[ingress], services=services, nodes=nodes)) == count

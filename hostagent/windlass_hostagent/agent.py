@@ -495,6 +495,9 @@ class HostAgent:
         remember_pod_cidrs(self.settings.data_dir, pod_cidrs(node))
         if isinstance(network, PeerRouting):
             group.create_task(peers.run(network), name="peers")
+        if isinstance(self.settings.proxy, PeerRouting):
+            proxy_peers = NodePeers(informer, self.settings.node_name, self._clock)
+            group.create_task(proxy_peers.run(self.settings.proxy), name="proxy-peers")
         return node
 
     def _on_node(self, _event_type: str, _old: Obj | None, new: Obj | None) -> None:

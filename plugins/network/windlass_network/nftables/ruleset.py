@@ -19,7 +19,7 @@ from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.host_routes import HostRoutes, nft_set
 from windlass_network.nftables.syntax import short_name
-from windlass_network.services.frontends import ANY_PROTOCOL, REFUSE, Endpoint, Frontend
+from windlass_network.services.frontends import ANY_PROTOCOL, REFUSE, Endpoint, Frontend, family_of
 
 TABLE = "inet windlass"
 MARK = 0x4000
@@ -110,7 +110,7 @@ def _render_frontend(rendered: Rendered, front: Frontend) -> None:
     }
     if front.sources and not anywhere:
         values[f"restricted{front.family}", place] = ""
-        for source in _disjoint(front.sources):
+        for source in _disjoint(cidr for cidr in front.sources if family_of(cidr) == front.family):
             values[f"sources{front.family}{front.protocol}", f"{front.address} . {front.port} . {source}"] = ""
     if not front.endpoints:
         # A connection waits because its client repeats the dropped SYN.

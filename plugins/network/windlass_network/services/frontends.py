@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from windlass import ObjView
 from windlass.apimachinery.meta import namespaced_name
-from windlass.apimachinery.names import HOST_ADDRESS, SOURCE_RANGES
+from windlass.apimachinery.names import HOST_ADDRESS
 from windlass.objects import annotations_of, canonical_ip, validate_cidr
 from windlass.plugin.interfaces.proxy import (
     NODE_ADDRESSES,
@@ -22,6 +22,7 @@ from windlass.plugin.interfaces.proxy import (
     ServiceState,
 )
 from windlass_hostlib.holds import WAIT_SECONDS
+from windlass_hostlib.source_ranges import source_ranges
 from windlass_network.services.martians import is_address, is_loopback, is_within, martian
 
 REFUSE = "refuse"
@@ -57,7 +58,7 @@ class Frontend:
     - `masquerade`: replies must return through this node.
     - `affinity_seconds`: the session affinity timeout, or 0 for none.
     - `no_endpoints_action`: whether to reject, drop or delay connections while there is no endpoint.
-    - `sources`: the allowed source ranges. Empty allows all.
+    - `sources`: the allowed source ranges, of both IP families. Empty allows all.
     - `on_node`: the address is served only if it is this node's, so that another machine's cannot be taken over.
     - `hairpin`: endpoints that may be on this node, whose connections to themselves must be masqueraded.
     - `spared`: node addresses on which a host process keeps the port of a frontend without `address`.
@@ -135,7 +136,7 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     checker = _Checker(node, namespaced_name(state.service))
     inside = [canonical_ip(ip) for ip in spec.get("clusterIPs") or [spec["clusterIP"]] if is_address(ip)]
     outside = [ip for ip in map(canonical_ip, spec.get("externalIPs") or ()) if checker.may_be_external(ip)]
-    sources = _source_ranges(state.service)
+    sources = source_ranges(state.service)
     balanced = [ip for ip in _balancer_ips(state.service) if checker.may_restrict(ip, sources)]
     of_nodes = (annotations_of(state.service).get(NODE_ADDRESSES) or "").split(",")
     own = [ip for ip in balanced if ip in of_nodes and ip in node.node_ips]  # the other Nodes serve their own
@@ -169,12 +170,12 @@ def _held(frontend: Frontend) -> Frontend:
     return replace(frontend, endpoints=(), hairpin=(), no_endpoints_action=WAIT)
 
 
-def _affordable_ports(state: ServiceState, addresses: int, source_ranges: int, checker: "_Checker") -> list[ObjView]:
+def _affordable_ports(state: ServiceState, addresses: int, sources: int, checker: "_Checker") -> list[ObjView]:
     """Return the leading ports of a Service that fit into `MAX_TARGETS`, and report the others."""
     ports = list(state.service["spec"].get("ports") or ())
     endpoints = sum(len(endpoint_slice.get("endpoints") or ()) or 1 for endpoint_slice in state.slices)
     frontends = max(1, addresses + any(port.get("nodePort") for port in ports))
-    count = MAX_TARGETS // (frontends * (FRONTEND_COST + endpoints + source_ranges))
+    count = MAX_TARGETS // (frontends * (FRONTEND_COST + endpoints + sources))
     if len(ports) > count:
         checker.report(
             "TooManyTargets",
@@ -215,13 +216,6 @@ def family_of(text: str) -> int:
 
 def _of_family(addresses: Iterable[str], family: int) -> list[str]:
     return [ip for ip in addresses if family_of(ip) == family]
-
-
-def _source_ranges(service: ObjView) -> tuple[str, ...]:
-    """Return the clients that a load balancer allows, from the field or else from the older annotation."""
-    annotation = (annotations_of(service).get(SOURCE_RANGES) or "").strip()
-    ranges = service["spec"].get("loadBalancerSourceRanges") or (annotation.split(",") if annotation else ())
-    return tuple(text.strip() for text in ranges)
 
 
 def _balancer_ips(service: ObjView) -> list[str]:
@@ -280,7 +274,7 @@ class _FrontendBuilder:
             frontend = self._build(
                 ip, self._port["port"], local=self._local_outside, masquerade=not self._local_outside
             )
-            found.append(replace(frontend, sources=tuple(_of_family(sources, self._family))))
+            found.append(replace(frontend, sources=sources))
         return found
 
     def node_port(self) -> list[Frontend]:

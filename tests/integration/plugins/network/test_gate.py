@@ -6,7 +6,7 @@ from contextlib import ExitStack, aclosing
 import pytest
 
 from tests.support.firewalls import installed_firewalls
-from tests.support.gate_site import CLIENTS, HOST, POD_PORT, Probe, listen, outcomes, running_site, sh
+from tests.support.gate_site import CLIENTS, HOST, HOST6, POD_PORT, Probe, listen, outcomes, running_site, sh
 from windlass.plugin.interfaces.network import NodePeer
 from windlass.plugin.interfaces.proxy import ServiceState
 from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service
@@ -184,6 +184,30 @@ async def test_each_port_of_a_load_balancer_is_allowed_by_itself(site, backend):
     assert await after(f"{DENY_ALL}; iptables-nft -I INPUT -p tcp --dport {POD_PORT} -j ACCEPT") == ["dropped"] * 3
     assert await after("iptables-nft -I INPUT -p tcp --dport 80 -j ACCEPT") == ["open", "open", "dropped"]
     assert await after("iptables-nft -I INPUT -d 203.0.113.9 -j DROP") == ["open", "dropped", "dropped"]
+
+
+@pytest.mark.parametrize(
+    ("ranges", "allowed"),
+    [
+        (["192.0.2.7/32"], ["friend"]),
+        (["2001:db8::7/128"], ["friend6"]),
+        (["192.0.2.7/32", "::/0"], ["friend", "stranger6", "friend6"]),
+    ],
+)
+async def test_source_ranges_apply_to_both_ip_families(site, ranges, allowed):
+    addresses = {HOST: "203.0.113.8", HOST6: "2001:db8:1::8"}
+    for gateway, address in addresses.items():
+        sh(site.neighbour, f"ip route add {address} via {gateway}")
+    web = service(type="LoadBalancer", clusterIPs=["10.96.0.20", "fd00:96::20"], loadBalancerSourceRanges=ranges)
+    web["status"] = {"loadBalancer": {"ingress": [{"ip": address} for address in addresses.values()]}}
+    slices = [
+        endpoint_slice(endpoint(ip), port=POD_PORT) | {"addressType": family}
+        for ip, family in zip(site.pod_ips, ("IPv4", "IPv6"), strict=True)
+    ]
+    await site.proxy.sync(keyed(ServiceState(web, slices)))
+    probes = {name: Probe(source, addresses[host], 80) for name, (source, host) in CLIENTS.items() if name != "eth1"}
+    found = zip(probes, outcomes(site.neighbour, list(probes.values())), strict=True)
+    assert [name for name, outcome in found if outcome == "open"] == allowed
 
 
 async def test_the_cluster_and_the_machine_pass(site):

@@ -93,3 +93,11 @@ async def test_the_userspace_proxy_keeps_a_connection_until_the_hold_ends(respon
         listener.close()
         assert await reader.read() == response
     writer.close()
+
+
+def test_the_userspace_proxy_closes_an_ip_family_without_a_source_range():
+    whole = state(endpoint(ONE), type="LoadBalancer", loadBalancerSourceRanges=["2001:db8::/32"])
+    whole.service["status"] = {"loadBalancer": {"ingress": [{"ip": "203.0.113.6"}]}}
+    found, _ = plan_frontends(whole, CONFIG)
+    allowed = {frontend.address: Balancer(frontend).allows("192.0.2.7") for frontend in found}
+    assert allowed == {"10.96.0.20": True, "203.0.113.6": False}

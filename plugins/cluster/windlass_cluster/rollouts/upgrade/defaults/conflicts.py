@@ -8,7 +8,13 @@ from packaging.version import Version
 from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.rollouts.upgrade.defaults import ingress_backends, isolation, runtime_handlers, servers
+from windlass_cluster.rollouts.upgrade.defaults import (
+    ingress_backends,
+    isolation,
+    runtime_handlers,
+    servers,
+    source_ranges,
+)
 from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
@@ -16,6 +22,7 @@ CHECKS: list[Callable[[Survey], Iterator[str]]] = [
     isolation.find,
     runtime_handlers.find,
     servers.find,
+    source_ranges.find,
 ]
 
 

@@ -7,6 +7,7 @@ It reads them from the kernel, where ufw, firewalld and hand-written rules all e
    `model.py`.
 2. `walk.py` follows one connection through a filter. `access.py` computes who reaches a port, and `commands.py` how to
    open it. The nftables proxy enforces the same filters.
+3. `rendering.py` copies a filter into a table of Windlass's own.
 
 A condition on the state of a connection is decided while reading, for the first packet of a client that is within all
 rate limits. A rule with a condition that cannot be read is left out: it opens nothing, and closes nothing. A client

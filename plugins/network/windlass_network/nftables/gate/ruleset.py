@@ -1,24 +1,11 @@
 """Renders the host's input filters as a table that checks connections to published ports. Pure."""
 
 import ipaddress
-import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
-from itertools import product
 
-from windlass_hostlib.hostnet.inbound.model import (
-    PROTOCOL_NUMBERS,
-    Action,
-    Condition,
-    Connection,
-    Field,
-    Filter,
-    InSpans,
-    OnLinks,
-    Rule,
-    address_text,
-)
+from windlass_hostlib.hostnet.inbound.model import Filter
+from windlass_hostlib.hostnet.inbound.rendering import REFUSE, copy_filter
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.host_routes import NFT_FAMILIES, nft_set
 
@@ -26,9 +13,6 @@ TABLE = "inet windlass-gate"
 PRIORITY = -95
 """Directly after the translation, and before masquerading can hide a client."""
 REMOVAL = (f"add table {TABLE}", f"delete table {TABLE}")
-_ADDRESSES = {Field.SOURCE: "{ip} saddr", Field.DESTINATION: "ct original {ip} daddr"}
-_PORTS = {Field.SOURCE_PORT: "ct original proto-src", Field.PORT: "ct original proto-dst"}
-_LINK_NAME = re.compile(r'[^"\\*\s]{1,15}\*?')
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,11 +35,11 @@ def ruleset(filters: Sequence[Filter], cluster: Cluster, *, can_reject: bool = T
     if not filters:
         return list(REMOVAL)
     refusal = ["meta l4proto tcp reject with tcp reset", "reject"] if can_reject else ["drop"]
-    chains = {"refuse": refusal}
+    chains = {REFUSE: refusal}
     hooked = [f"filter{number}" for number in range(len(filters))]
     for name, found in zip(hooked, filters, strict=True):
         chains[name] = _selection(found.version, cluster, f"{name}-check")
-        chains |= _copy(found, name)
+        chains |= copy_filter(found, name)
     hook = f" {{ type filter hook prerouting priority {PRIORITY}; }}"
     return [
         *REMOVAL,
@@ -91,64 +75,3 @@ def _selection(version: int, cluster: Cluster, check: str) -> list[str]:
 def _set_of(texts: Sequence[str], version: int) -> str:
     networks = [network for network in map(ipaddress.ip_network, texts) if network.version == version]
     return nft_set(networks) if networks else ""
-
-
-def _copy(found: Filter, prefix: str) -> dict[str, list[str]]:
-    """Return a filter's chains, under names that are valid in nft and that still resemble the original ones."""
-    names = {
-        chain: f"{prefix}-{number}-{re.sub(r'[^A-Za-z0-9_-]', '_', chain)[:64]}"
-        for number, chain in enumerate(found.chains)
-    }
-    chains = {f"{prefix}-check": [f"jump {names[found.entry]}", found.policy.value]}
-    for chain, rules in found.chains.items():
-        chains[names[chain]] = [line for rule in rules for line in _lines(rule, found.version, names)]
-    return chains
-
-
-def _lines(rule: Rule, version: int, names: Mapping[str, str]) -> Iterator[str]:
-    """Yield a rule once for each of its protocols, ports and links.
-
-    Sets would be shorter. But nft 1.0 lists a port of conntrack in a form that it cannot load, unless the rule has one
-    protocol and one range, and administrators save their firewall with `nft list ruleset`.
-    """
-    verdict = "goto refuse" if rule.action is Action.REJECT else rule.action.value
-    if rule.target:
-        verdict += f" {names[rule.target]}"
-    numeric = [condition for condition in rule.conditions if isinstance(condition, InSpans)]
-    choices = [_protocol_matches(numeric), *(_matches(condition, version) for condition in rule.conditions)]
-    for matches in product(*choices):
-        yield " ".join([*filter(None, matches), verdict])
-
-
-def _protocol_matches(conditions: Sequence[InSpans]) -> list[str]:
-    if all(condition.field in _ADDRESSES for condition in conditions):
-        return [""]
-    on_protocol = [condition for condition in conditions if condition.field is Field.PROTOCOL]
-    return [
-        f"meta l4proto {name}"
-        for name, number in PROTOCOL_NUMBERS.items()
-        if all(condition.holds_for(Connection({Field.PROTOCOL: number}, "")) for condition in on_protocol)
-    ]
-
-
-def _matches(condition: Condition, version: int) -> list[str]:
-    """Return the matches of which a connection has to meet one."""
-    if isinstance(condition, OnLinks):
-        expression = "iifname"
-        values = [f'"{name}"' for name in condition.names if _LINK_NAME.fullmatch(name)]
-    elif condition.field in _ADDRESSES:
-        expression = _ADDRESSES[condition.field].format(ip=NFT_FAMILIES[version])
-        ranges = _ranges(condition, partial(address_text, version=version))
-        values = [f"{{ {', '.join(ranges)} }}"] if len(ranges) > 1 else ranges
-    elif condition.field in _PORTS:
-        expression = _PORTS[condition.field]
-        values = _ranges(condition, str)
-    else:
-        return [""]
-    if condition.is_negated:
-        return [" ".join(f"{expression} != {value}" for value in values)]
-    return [f"{expression} {value}" for value in values]
-
-
-def _ranges(condition: InSpans, text: Callable[[int], str]) -> list[str]:
-    return [text(first) if first == last else f"{text(first)}-{text(last)}" for first, last in condition.spans]

@@ -6,16 +6,21 @@ import ipaddress
 import os
 import socket
 import ssl
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from typing import Any
 
+from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.caches import bounded_cache
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_hostagent.pods.probes.results import Outcome, Result
+from windlass_hostagent.pods.probes.spec import ProbeError
 from windlass_hostagent.pods.probes.timeout import probe_timeout
 
 DIAL_ERRORS = (OSError, TimeoutError, ssl.SSLError)
 READ_BYTES = 16 * 1024
+FORBIDDEN = "probes and hooks cannot connect to {}, an address of a cloud's metadata service"
 _MESSAGES = {
     errno.ECONNREFUSED: "connect: connection refused",
     errno.EHOSTUNREACH: "connect: no route to host",
@@ -26,6 +31,31 @@ _MESSAGES = {
 def host_text(host: str) -> str:
     """Return a host as URLs write it: IPv6 in brackets."""
     return f"[{host}]" if ":" in host else host
+
+
+def target_host(action: Mapping[str, Any], ip: str) -> str:
+    """Return the host of an httpGet or tcpSocket action, by default the pod's `ip`. Raises ProbeError."""
+    host = str(action.get("host") or ip)
+    if host != ip and _is_forbidden(host):
+        raise ProbeError(FORBIDDEN.format(host))
+    return host
+
+
+def _is_forbidden(address: str) -> bool:
+    """Return whether the agent would reach the metadata for a pod, which the rules for pods' packets cannot prevent.
+
+    Servers of the node itself, such as a DNS cache, also use link-local addresses.
+    """
+    return is_metadata_address(address) and not _is_own_address(address)
+
+
+def _is_own_address(address: str) -> bool:
+    """Return whether the node has an address. Where any address can be bound, that is unknown and counts as no."""
+    family, version = (socket.AF_INET6, 6) if ":" in address else (socket.AF_INET, 4)
+    with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as unused:
+        unused.bind((address, 0))
+        return Path(f"/proc/sys/net/ipv{version}/ip_nonlocal_bind").read_text().strip() == "0"
+    return False
 
 
 def dial_failure(error: BaseException, host: str, port: int) -> str:
@@ -60,6 +90,8 @@ async def _open(host: str, port: int, tls: ssl.SSLContext | None) -> tuple[async
         # need.
         found = await in_own_thread(socket.getaddrinfo, host, None, 0, socket.SOCK_STREAM)
         addresses = [str(address[0]) for *_, address in found]
+        if forbidden := next(filter(_is_forbidden, addresses), ""):
+            raise PermissionError(FORBIDDEN.format(forbidden))
     errors: list[OSError] = []
     for address in addresses:
         try:

@@ -16,7 +16,7 @@ import httptools
 
 from windlass.tls import unverified_context
 from windlass.version import KUBERNETES_LEVEL
-from windlass_hostagent.pods.probes.dial import DIAL_ERRORS, dial_failure, exchange, host_text
+from windlass_hostagent.pods.probes.dial import DIAL_ERRORS, dial_failure, exchange, host_text, target_host
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, http_headers, resolve_port
 from windlass_hostagent.pods.probes.timeout import probe_timeout
@@ -91,7 +91,7 @@ def http_target(action: Mapping[str, Any], container: Mapping[str, Any], ip: str
     path = str(action.get("path") or "/")
     return HttpTarget(
         scheme="https" if str(action.get("scheme") or "HTTP").upper() == "HTTPS" else "http",
-        host=str(action.get("host") or ip),
+        host=target_host(action, ip),
         port=resolve_port(container, action.get("port")),
         path=quote(path if path.startswith("/") else "/" + path, safe=SAFE),
         headers=http_headers(action),

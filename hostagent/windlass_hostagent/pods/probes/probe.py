@@ -8,7 +8,7 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ConnectionSimulating, ExecTimeoutError, RuntimeDriver
 from windlass_hostagent.pods.config.env import EnvError, expand_all
-from windlass_hostagent.pods.probes.dial import probe_tcp
+from windlass_hostagent.pods.probes.dial import probe_tcp, target_host
 from windlass_hostagent.pods.probes.http import http_target, probe_http
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, ProbeSpec, resolve_port
@@ -81,7 +81,7 @@ async def probe_once(
         if handler.get("tcpSocket"):
             action = handler["tcpSocket"]
             port = resolve_port(container, action.get("port"))
-            return await probe_tcp(action.get("host") or ip, port, spec.timeout_seconds)
+            return await probe_tcp(target_host(action, ip), port, spec.timeout_seconds)
         if handler.get("grpc"):
             # Imported late: HTTP/2 costs memory, and few pods use it.
             from windlass_hostagent.pods.probes.grpc import probe_grpc  # noqa: PLC0415

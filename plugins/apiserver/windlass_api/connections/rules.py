@@ -8,6 +8,7 @@ import ipaddress
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.errors import BadRequestError, UnavailableError
 
 SCHEMES = ("http", "https")
@@ -52,7 +53,7 @@ def parse_name(text: str) -> ProxyName:
 
 
 def is_proxyable(text: str) -> bool:
-    """Return whether an address may be proxied to. Loopback, link-local and other special addresses may not."""
+    """Return whether an address may be proxied to. Loopback, metadata and other special addresses may not."""
     if "%" in text:
         return False  # an IPv6 zone may be any text, which would end up in the URL
     try:
@@ -67,6 +68,7 @@ def is_proxyable(text: str) -> bool:
         or address.is_multicast
         or address.is_unspecified
         or address.is_reserved
+        or is_metadata_address(text)
     )
 
 

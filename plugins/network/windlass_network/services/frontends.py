@@ -23,7 +23,7 @@ from windlass.plugin.interfaces.proxy import (
 )
 from windlass_hostlib.holds import WAIT_SECONDS
 from windlass_hostlib.source_ranges import source_ranges
-from windlass_network.services.martians import is_address, is_loopback, is_within, martian
+from windlass_network.services.martians import METADATA, is_address, is_loopback, is_within, martian
 
 REFUSE = "refuse"
 DROP = "drop"
@@ -410,7 +410,10 @@ class _Checker:
         )
 
     def _invalid_target_reason(self, text: str) -> str:
-        return martian(text) or ("an address of a Service" if is_within(text, self._node.service_cidrs) else "")
+        problem = martian(text)
+        if problem == METADATA and is_within(text, self._node.pod_cidrs):
+            return ""
+        return problem or ("an address of a Service" if is_within(text, self._node.service_cidrs) else "")
 
     def _allow(self, what: str, text: str, reason: str, problem: str) -> bool:
         if not problem:

@@ -5,6 +5,9 @@ import socket
 from collections.abc import Sequence
 from functools import lru_cache
 
+from windlass.apimachinery.cloud_metadata import METADATA_RANGES
+
+METADATA = "an address of a cloud's metadata service"
 Range = tuple[bytes, bytes]
 """The first and the last address in network byte order, so that they compare like numbers."""
 
@@ -58,7 +61,9 @@ def martian(text: str) -> str:
         return "a link-local address"
     if 224 <= first < 240:
         return "a multicast address"
-    return "unspecified" if first in {0, 255} else ""
+    if first in {0, 255}:
+        return "unspecified"
+    return METADATA if is_within(text, METADATA_RANGES) else ""
 
 
 def _martian6(address: ipaddress.IPv6Address) -> str:
@@ -69,5 +74,6 @@ def _martian6(address: ipaddress.IPv6Address) -> str:
         "a link-local address": address.is_link_local,
         "a multicast address": address.is_multicast,
         "unspecified": address.is_unspecified,
+        METADATA: is_within(address.compressed, METADATA_RANGES),
     }
     return next((description for description, applies in traits.items() if applies), "")

@@ -42,6 +42,7 @@ from windlass_hostagent.node.cpu_weights import CpuWeights
 from windlass_hostagent.node.devices import NodeDevices
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
+from windlass_hostagent.node.host_access import AccessSources, HostAccessKeeper
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease, renew_while_starting
 from windlass_hostagent.node.maintenance import MaintenanceSettings, NodeMaintenance, no_volumes
 from windlass_hostagent.node.network import (
@@ -92,6 +93,7 @@ from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics, VolumeCounts
 from windlass_hostagent.workers.runner import WorkerRunner
 from windlass_hostlib.following import NodeAccess, NodeFollowing
+from windlass_hostlib.host_access import AccessControlling, HostListening
 from windlass_hostlib.node_claims import own_claim
 from windlass_hostlib.presence import PresenceProviding
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
@@ -369,6 +371,7 @@ class HostAgent:
             group.create_task(reporter.run(started), name="node-status")
             if listener is not None and self.settings.tls is not None:
                 group.create_task(serve(make_config(self._build_app(), self.settings.tls), listener), name="server")
+            await self._start_host_access(group, informer, listener.getsockname()[1] if listener else 0)
             node = self.registered = await self._join_network(group, node, reporter)
             self._start_proxy(group, node, informer, lease)
             self._start_policies(group, informer)
@@ -460,6 +463,25 @@ class HostAgent:
         )
         await static.check()
         group.create_task(static.run(), name="static-pods")
+
+    async def _start_host_access(self, group: asyncio.TaskGroup, pods: Informer, port: int) -> None:
+        """Keep the network driver informed of what pods may reach outside the pod network, and who may reach them."""
+        context = self.context
+        if not isinstance(self._network, AccessControlling) or context.endpoint_slices is None:
+            return
+        keeper = context.host_access = HostAccessKeeper(
+            self._network,
+            AccessSources(pods, context.endpoint_slices, self._follow_namespaces(group)),
+            clock=self._clock,
+            degraded=context.degraded,
+            directory=self.settings.data_dir / "network",
+            host_ips=context.host_ips,
+            agent_port=port,
+        )
+        if isinstance(self.settings.proxy, HostListening):
+            self.settings.proxy.follow_ports(keeper.note_proxy_ports)
+        await keeper.restore()
+        group.create_task(keeper.run(), name="host-access")
 
     async def _join_network(self, group: asyncio.TaskGroup, node: Obj, reporter: NodeStatusReporter) -> Obj:
         """Wait for the Node's pod CIDR, set up the pod network and the routes to other nodes, and return the Node."""

@@ -344,7 +344,7 @@ def machine(hosts):
     data_dir = DataDir(hosts.cluster.data_dir)
     underlay = Cluster.load(data_dir).underlay_of(cluster_tag(data_dir))
     found = Host("laptop", str(underlay.network[200]), f"wl{underlay.tag}-laptop", f"wl{underlay.tag}x")
-    create_hosts(underlay, [found])
+    create_hosts(underlay, [found], Cluster.load(data_dir).port)
     yield found
     subprocess.run(["ip", "link", "delete", found.link], check=True)
     subprocess.run(["ip", "netns", "delete", found.namespace], check=True)

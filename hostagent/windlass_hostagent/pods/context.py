@@ -100,6 +100,14 @@ class PresenceSyncing(Protocol):
         ...
 
 
+class AddressAdmission(Protocol):
+    """What a pod's steps need of `windlass_hostagent.node.host_access.HostAccessKeeper`."""
+
+    async def admit(self, pod: Obj, addresses: Sequence[str]) -> None:
+        """Return once the addresses have this pod's rights. Raises NetworkDriverError."""
+        ...
+
+
 class NetworkState(Protocol):
     """What the pods need of `windlass_hostagent.node.network.NodeNetwork`."""
 
@@ -167,6 +175,7 @@ class AgentContext:
     endpoint_slices: "Informer | None" = None
     policies: "PolicyEnforcer | None" = None
     node_network: NetworkState | None = None
+    host_access: AddressAdmission | None = None
     degraded: Degradations = field(default_factory=Degradations)
     devices: DeviceManager = field(default_factory=DeviceManager)
     listeners: ContainerListeners = field(default_factory=ContainerListeners)

@@ -4,7 +4,8 @@ Only the runtime configuration changes. What was added is recorded under /run, s
 that and nothing that the administrator configured.
 
 `wl0` and `wl0-vx` join the zone `trusted`, and other Nodes may reach UDP port 8472. With `host-gw`, their pod ranges
-are trusted instead.
+are trusted instead. No other zone forwards to every link, and a new zone or policy would need a reload, which discards
+the administrator's runtime rules. `host_input.py` keeps that trust from opening the host itself.
 """
 
 import asyncio
@@ -118,14 +119,14 @@ class _Record:
             self._path.unlink(missing_ok=True)
 
 
-async def sync_firewalld(bridge: str, traffic: ClusterTraffic | HostPorts | None) -> None:
-    """Accept a bridge's traffic, or with None remove what was added. Does nothing without firewalld.
+async def sync_firewalld(bridge: str, traffic: ClusterTraffic | HostPorts | None) -> bool:
+    """Accept a bridge's traffic, or with None remove what was added. Return whether firewalld runs.
 
     Raises NetworkDriverError.
     """
     async with _connect() as bus:
         if bus is None:
-            return
+            return False
         record = _Record(bridge)
         wanted = await _wanted(bus, traffic) if traffic is not None else []
         for setting in record.settings - set(wanted):
@@ -137,3 +138,4 @@ async def sync_firewalld(bridge: str, traffic: ClusterTraffic | HostPorts | None
                 record.save(record.settings | {setting})
                 no_expiry = (0,) if setting.kind == "RichRule" else ()
                 await _zones(bus, f"add{setting.kind}", setting.zone, setting.value, *no_expiry)
+        return True

@@ -7,7 +7,7 @@ unconditional drop. So the administrator's specific rules still apply, and a cha
 
 import ipaddress
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,6 +19,7 @@ HOOKS = {"INPUT": "IN", "FORWARD": "FWD", "OUTPUT": "OUT"}
 """Built-in chains and their short names: a chain's name has at most 28 characters."""
 LOCK_WAIT = ("-w", "10")
 _UNCONDITIONAL = re.compile(r'(?:-m comment --comment (?:"[^"]*"|\S+) )?-[jg] (\S+)')
+_NEIGHBOUR_DISCOVERY = (135, 136)
 _UFW_DEFAULTS = ("ufw-after-", "ufw6-after-")
 """These chains log a packet as blocked before the policy drops it."""
 
@@ -57,7 +58,7 @@ def accept_rules(traffic: ClusterTraffic, version: int) -> dict[str, list[str]]:
     tunnel = traffic.tunnel
     services = f"-m connmark --mark {SERVICE_CONNECTION_MARK:#x}/{SERVICE_CONNECTION_MARK:#x}"
     matches = {
-        "INPUT": [*(f"-i {link}" for link in traffic.links), services],
+        "INPUT": [services, *_host_matches(traffic, version)],
         "OUTPUT": [*(f"-o {link}" for link in traffic.links), services],
         "FORWARD": [f"-i {bridge}", f"-o {bridge} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT", services],
     }
@@ -74,13 +75,29 @@ def accept_rules(traffic: ClusterTraffic, version: int) -> dict[str, list[str]]:
     for pods in _networks(traffic.unbridged_pods, version):
         sent = f"-s {pods} -i veth+"
         received = f"-d {pods} -o veth+"
-        matches["INPUT"].append(sent)
         matches["OUTPUT"].append(received)
         matches["FORWARD"] += [sent, f"{received} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT"]
         matches["FORWARD"] += [f"-s {source} {received}" for source in sources]
         if tunnel is not None:
             matches["FORWARD"].append(f"-d {pods} -i {tunnel.link} -o veth+")
     return {hook: [f"{match} -j ACCEPT" for match in found] for hook, found in matches.items()}
+
+
+def _host_matches(traffic: ClusterTraffic, version: int) -> Iterator[str]:
+    """Yield the matches for what the cluster needs of the host itself. The host's own rules decide about the rest."""
+    origins = [("", link) for link in traffic.links]
+    origins += [(f"-s {pods} ", "veth+") for pods in _networks(traffic.unbridged_pods, version)]
+    ports = [port for port in traffic.host_ports if not port.address or _networks([port.address], version)]
+    for source, link in origins:
+        yield f"{source}-i {link} -m conntrack --ctstate RELATED,ESTABLISHED"
+        if version == 6:
+            for kind in _NEIGHBOUR_DISCOVERY:
+                yield f"{source}-i {link} -p ipv6-icmp -m icmp6 --icmpv6-type {kind}"
+        for protocol, number, address in ports:
+            target = f"-d {ipaddress.ip_network(address)} " if address else ""
+            yield f"{source}{target}-i {link} -p {protocol} -m {protocol} --dport {number}"
+    for machine in _networks(traffic.tunnel_machines, version):
+        yield from (f"-s {machine} -i {link}" for link in traffic.links)
 
 
 def _networks(texts: Iterable[str], version: int) -> list[str]:

@@ -2,7 +2,7 @@
 
 import ipaddress
 import socket
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -86,6 +86,14 @@ def subtract(network: Network, holes: Iterable[Network]) -> list[Network]:
 def nft_set(networks: Iterable[Any]) -> str:
     """Return an anonymous nft set of networks of one IP version. nft rejects elements that overlap."""
     return f"{{ {', '.join(map(str, ipaddress.collapse_addresses(networks)))} }}"
+
+
+def nft_matches(field: str, networks: Iterable[Network]) -> Iterator[str]:
+    """Yield a match of `saddr` or `daddr` for each IP version that some of the networks have."""
+    listed = list(networks)
+    for version, word in NFT_FAMILIES.items():
+        if chosen := [network for network in listed if network.version == version]:
+            yield f"{word} {field} {nft_set(chosen)}"
 
 
 def read_host_routes(netlink: Any, versions: Iterable[int], own_links: Collection[int] = ()) -> HostRoutes:

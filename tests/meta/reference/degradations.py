@@ -11,10 +11,11 @@ MEANINGS = {
     "This node's pods cannot reach the API.",
     "DnsNotServed": "Another DNS server has port 53 on the bridge's address, or the DNS driver fails.",
     "HostFirewall": "A firewall may drop the cluster's traffic, and Windlass cannot change it.",
+    "InvalidTrustedSource": "An entry of [`windlass.dev/trusted-sources`](#routing-to-pods) is neither an address nor a range.",
     "NftablesUnavailable": "`nft` is missing or unusable. Services use a slower proxy, and NetworkPolicies are not enforced.",
     "NoEncryption": "WireGuard does not work on this node.",
     "NeighbourTableFull": "The kernel's ARP table is nearly full. Raise the limit that the message names.",
-    "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster.",
+    "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster, and other machines can route to them.",
     "NotRoot": "The node lacks [privileges](../operate/clusters.md#privileges), so its pods have no network of their own, "
     "no Services and no cluster DNS.",
     "PoliciesNotEnforced": "The node cannot apply NetworkPolicies.",

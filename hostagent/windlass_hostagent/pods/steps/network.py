@@ -45,6 +45,8 @@ async def attach(context: AgentContext, pod: Obj, sandbox: SandboxStatus) -> Seq
         return tuple(sandbox.ips or context.host_ips)
     try:
         ips = sandbox.ips or (await _add(context.network, pod, sandbox)).ips
+        if context.host_access is not None:
+            await context.host_access.admit(pod, ips)
         if context.policies is not None:
             await context.policies.admit(pod, ips)
     except NetworkDriverError as error:

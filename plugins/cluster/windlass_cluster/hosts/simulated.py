@@ -19,9 +19,10 @@ from windlass.errors import ConfigError, NetworkDriverError, WindlassError
 from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass_cluster.hosts.host_network import link_exists
+from windlass_hostlib.host_access import MANAGER_PORT
 from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
-from windlass_hostlib.hostnet.traffic import ClusterTraffic
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, Port
 
 NETNS_DIR = Path("/run/netns")
 NEEDED = ("ip", "nsenter")
@@ -127,10 +128,11 @@ def check_possible(count: int) -> None:
         raise ConfigError(f"--nodes {count}: the maximum is {MAX_HOSTS}")
 
 
-def create_hosts(underlay: Underlay, hosts: Sequence[Host]) -> list[str]:
-    """Create the bridge and the missing hosts, and open this machine's firewall for them. Raises HostError.
+def create_hosts(underlay: Underlay, hosts: Sequence[Host], api_port: int) -> list[str]:
+    """Create the bridge and the missing hosts, and open the control plane's ports for them. Raises HostError.
 
-    Return advice for each firewall that could not be opened.
+    Their pods have their addresses here, so they get no other port. Return advice for each firewall that could not be
+    opened.
     """
     load_br_netfilter()  # if an agent loaded it from its namespace, this machine's bridges would all be filtered
     if not link_exists(underlay.bridge):
@@ -141,7 +143,7 @@ def create_hosts(underlay: Underlay, hosts: Sequence[Host]) -> list[str]:
     for host in hosts:
         if not host.exists:
             _create_host(underlay, host)
-    return open_firewall(ClusterTraffic(underlay.bridge))
+    return open_firewall(ClusterTraffic(underlay.bridge, host_ports=[Port("tcp", api_port), MANAGER_PORT]))
 
 
 def _create_host(underlay: Underlay, host: Host) -> None:

@@ -224,7 +224,7 @@ def _start(
     began = datetime.now(UTC)
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
     if underlay is not None:
-        for advice in simulated.create_hosts(underlay, underlay.hosts(cluster.nodes)):
+        for advice in simulated.create_hosts(underlay, underlay.hosts(cluster.nodes), cluster.port):
             warn(advice)
     if cluster.has_private_address:
         host_network.add_node_address(cluster.node_ip)

@@ -21,6 +21,7 @@ from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.network import Attachment, NodeNetworkConfig, NodePeer
 from windlass_hostlib.encryption import DEFAULT_PORT
 from windlass_hostlib.following import NodeAccess
+from windlass_hostlib.host_access import HostAccess
 from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
 from windlass_hostlib.hostnet.ipam import FileIpam
 from windlass_hostlib.hostnet.ranges import check_ranges
@@ -123,6 +124,7 @@ class BridgeDriver:
             raise NetworkDriverError(str(error)) from error
         self._ipams = [FileIpam(Path(config.state_dir) / "ipam", network) for network in plan.ranges]
         self._plan = plan
+        self._encryption.host_ports = self._host.host_ports(config)
         self._encryption.is_ready = True
         await self._encryption.sync()
 
@@ -201,6 +203,22 @@ class BridgeDriver:
             self._routes = plan.routes
 
         await self._run(work)
+
+    async def set_access(self, access: HostAccess) -> None:
+        """Apply what pods may reach, and who may reach them."""
+        self._host.access = access
+        config = self._config
+        if config is None or self._plan is None:
+            return
+
+        def work(netlink: Any) -> None:
+            self._host.sync(netlink, self._host.read_routes(netlink, config), config, self._underlay, self._peers)
+
+        await self._run(work)
+        ports = self._host.host_ports(config)
+        if ports != self._encryption.host_ports:
+            self._encryption.host_ports = ports
+            await self._encryption.sync()
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the features that the host's configuration breaks."""

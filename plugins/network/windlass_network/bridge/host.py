@@ -22,21 +22,23 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
+from windlass_hostlib.host_access import HostAccess
 from windlass_hostlib.hostnet import iptables
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
-from windlass_hostlib.hostnet.traffic import NODE_LINK, ClusterTraffic, Tunnel
+from windlass_hostlib.hostnet.traffic import DNS_PORTS, NODE_LINK, ClusterTraffic, Port, Tunnel
 from windlass_network.bridge import forwarding, links, ruleset
 from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.neighbour_table import neighbour_degradations
 from windlass_network.bridge.peers_plan import VXLAN_PORT, overlay_interface, spans_hosts
-from windlass_network.bridge.plan import VETH_PREFIX
+from windlass_network.bridge.plan import VETH_PREFIX, gateway
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
-from windlass_network.netlink import index_of, link_names
+from windlass_network.netlink import DOCKER_BRIDGE, index_of, link_names
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.monitor import TableMonitor
 
-DOCKER_BRIDGE = re.compile(r"docker\w+|br-[0-9a-f]{12}")
+PROBE_PORT = Port("tcp", 9)
+"""Other nodes take a reset from this port of the gateway for a sign of life."""
 log = get_logger(__name__)
 
 
@@ -59,6 +61,7 @@ class HostIntegration:
         self._tunnel = overlay_interface(bridge)
         self.encrypted_link = self._tunnel
         """The name of the WireGuard link, which is the cluster's like the tunnel."""
+        self.access = HostAccess()
         self._mode = mode
         self._masquerade = masquerade
         self._lock = threading.Lock()
@@ -161,7 +164,25 @@ class HostIntegration:
             closed_links={version: sorted(set(found) - bridges.keys()) for version, found in closed.items()},
             is_unbridged=self._is_unbridged(),
             tunnel_peers=None if peers is None or self._mode != VXLAN else [peer.addresses[0] for peer in peers],
+            tunnels=[self._tunnel, self.encrypted_link],
+            trusted_sources=self._trusted_sources(config, underlay, peers),
+            metadata_clients=self.access.metadata_clients,
         )
+
+    def _trusted_sources(self, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer] | None) -> list[str]:
+        """Return the machines that may route to pods without a tunnel."""
+        sources = [*self.access.trusted_sources, *filter(spans_hosts, config.api_addresses)]
+        if self._mode == VXLAN or underlay in {"", NODE_LINK}:
+            return sources
+        if peers is None:
+            return [*sources, *config.cluster_cidrs]
+        return [*sources, *(address for peer in peers for address in peer.addresses)]
+
+    def host_ports(self, config: NodeNetworkConfig) -> list[Port]:
+        """Return the ports of the host that the cluster needs."""
+        gateways = [gateway(ipaddress.ip_network(cidr)).partition("/")[0] for cidr in config.pod_cidrs]
+        own = [port._replace(address=address) for address in gateways for port in (*DNS_PORTS, PROBE_PORT)]
+        return sorted({*own, *self.access.ports})
 
     def _other_links(self, names: Sequence[str]) -> list[str]:
         own = {"lo", NODE_LINK, self._bridge, self._tunnel, self.encrypted_link}
@@ -183,12 +204,11 @@ class HostIntegration:
         except NetworkDriverError as error:
             self._applied = ""
             effects = ["pods cannot reach addresses outside the cluster"] if plan.masquerade else []
+            effects.append("neighbours with a route to pods can reach them")
             if plan.private_address:
                 effects.append(f"neighbours with a route to {plan.private_address} can reach the API")
             if any(plan.closed_links.values()):
                 effects.append("the host routes between its links")
-            if not effects:
-                return []
             message = (
                 f"Without nftables rules, {' and '.join(effects)} ({error}). "
                 f"Install the package nftables: {install_hint('nftables')}."
@@ -199,11 +219,18 @@ class HostIntegration:
 
     def _traffic(self, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer]) -> ClusterTraffic:
         versions = _versions([*config.pod_cidrs, *([config.node_ip] if config.node_ip else [])])
-        alone = ClusterTraffic(self._bridge, versions, unbridged_pods=config.pod_cidrs if self._is_unbridged() else ())
+        alone = ClusterTraffic(
+            self._bridge,
+            versions,
+            machines=self.access.trusted_sources,
+            unbridged_pods=config.pod_cidrs if self._is_unbridged() else (),
+            host_ports=self.host_ports(config),
+        )
         if underlay in {"", NODE_LINK}:
             return alone
         nodes = sorted({address for peer in peers for address in peer.addresses if spans_hosts(address)})
         servers = [address for address in config.api_addresses if spans_hosts(address) and address != config.node_ip]
+        servers += alone.machines
         if self._mode == VXLAN:
             return replace(alone, tunnel=Tunnel(self._tunnel, VXLAN_PORT, underlay, nodes), machines=servers)
         return replace(alone, remote_pods=self._routed_pods(peers), machines=[*nodes, *servers])
@@ -225,7 +252,7 @@ class HostIntegration:
                 listing = run_tool("nft", "list", "table", "inet", ruleset.table_name(self._bridge))
             except NetworkDriverError:
                 listing = ""
-            if "reject" not in listing:
+            if "host-unreachable" not in listing:
                 return f"the masquerade rules of bridge {self._bridge} have been removed"
             self._intact_in = generation
             self._intact_during = watch

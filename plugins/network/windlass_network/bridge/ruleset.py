@@ -1,4 +1,4 @@
-"""The bridge driver's nftables table: it masquerades egress, and keeps the cluster from exposing the host. Pure."""
+"""The bridge driver's nftables table: it masquerades egress, and keeps the cluster and its surroundings apart. Pure."""
 
 import ipaddress
 import re
@@ -6,7 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass_hostlib.hostnet.ipam import Network
-from windlass_network.host_routes import NFT_FAMILIES, VXLAN_MATCH, HostRoutes, nft_set, subtract
+from windlass_network.bridge import metadata
+from windlass_network.host_routes import NFT_FAMILIES, VXLAN_MATCH, HostRoutes, nft_matches, nft_set, subtract
 
 _PLAIN_NAME = re.compile(r"[\w.@+-]+", re.ASCII)
 
@@ -19,6 +20,9 @@ class TablePlan:
     `closed_links`, by IP version, did not forward before Windlass enabled forwarding, and must not route to each other.
     `is_unbridged` means that the pods' veth links are not ports of the bridge. Only `tunnel_peers` may send VXLAN
     packets, unless that is None.
+
+    `tunnels` are the links to other nodes. Only they, `trusted_links` and `trusted_sources` may connect to pods, to
+    cluster IPs and to the bridge itself. Of the pods, only `metadata_clients` may reach the cloud's metadata.
     """
 
     bridge: str
@@ -32,6 +36,9 @@ class TablePlan:
     closed_links: Mapping[int, Sequence[str]] = field(default_factory=dict)
     is_unbridged: bool = False
     tunnel_peers: Sequence[str] | None = None
+    tunnels: Sequence[str] = ()
+    trusted_sources: Sequence[str] = ()
+    metadata_clients: Sequence[str] = ()
 
 
 def table_name(bridge: str) -> str:
@@ -50,15 +57,28 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
     versions = sorted({network.version for network in plan.own})
     unrouted = [rule for version in versions for rule in _unrouted_rules(plan, host, version)]
     masquerade = [_masquerade_rule(plan, host, version) for version in versions if plan.masquerade]
+    from_pods = [f'iifname "{plan.bridge}"', *_unbridged_pods(plan, "iifname", "saddr")]
+    to_metadata = list(metadata.metadata_jumps(from_pods, [*plan.cluster_cidrs, *map(str, plan.own)]))
+    to_services = _cluster_ip_rules(plan, host)
     chains = {
+        metadata.CHAIN: metadata.metadata_chain(plan.metadata_clients),
+        "members-only": _members_only_rules(plan),
         # Conntrack treats a connection that predates it as new, so only SYN packets are rejected.
         "unrouted": ["tcp flags & (syn | ack) != syn accept", "reject with icmpx type host-unreachable"],
         "prerouting": [
             "type filter hook prerouting priority -150;",
             *_tunnel_rules(plan),
-            *_private_address_rules(plan, host),
+            *_private_address_rules(plan),
         ],
-        "forward": ["type filter hook forward priority 10;", *unrouted, *_closed_link_rules(plan)],
+        "input": ["type filter hook input priority 10;", *to_metadata, *to_services, *_own_address_rules(plan, host)],
+        "forward": [
+            "type filter hook forward priority 10;",
+            *to_metadata,
+            *to_services,
+            *_pod_address_rules(plan),
+            *unrouted,
+            *_closed_link_rules(plan),
+        ],
         "output": ["type filter hook output priority 10;", *unrouted],
         "postrouting": ["type nat hook postrouting priority 101;", *masquerade],
     }
@@ -96,18 +116,49 @@ def _unrouted_rules(plan: TablePlan, host: HostRoutes, version: int) -> list[str
     return [f"{new} {match} goto unrouted" for match in host.default_route_matches(version)]
 
 
-def _private_address_rules(plan: TablePlan, host: HostRoutes) -> list[str]:
-    """Keep neighbours away from the Node address, and from the cluster IPs, one of which leads to the API server."""
+def _unbridged_pods(plan: TablePlan, link: str, address: str) -> list[str]:
+    """Return matches for one end of a packet: a pod whose link is not a port of the bridge."""
+    return [f'{link} "veth*" {match}' for match in nft_matches(address, plan.own) if plan.is_unbridged]
+
+
+def _members_only_rules(plan: TablePlan) -> list[str]:
+    """Drop what a machine outside the cluster begins."""
+    links = _names(dict.fromkeys([plan.bridge, *plan.tunnels, *plan.trusted_links]))
+    sources = [*plan.routed, *map(ipaddress.ip_network, plan.trusted_sources)]
+    members = [f"iifname {links}", *_unbridged_pods(plan, "iifname", "saddr"), *nft_matches("saddr", sources)]
+    return ["ct state established,related return", *(f"{match} return" for match in members), "drop"]
+
+
+def _cluster_ip_rules(plan: TablePlan, host: HostRoutes) -> list[str]:
+    """Guard the cluster IPs that the kernel has translated. The host's own networks may overlap their range."""
+    parts = [part for cidr in plan.service_cidrs for part in host.free(cidr, on_link=True)]
+    return [f"ct status dnat ct original {match} jump members-only" for match in nft_matches("daddr", parts)]
+
+
+def _pod_address_rules(plan: TablePlan) -> list[str]:
+    """Guard the pods, also those behind a tunnel. A connection to a published port has been translated."""
+    to_pods = [f"oifname {_names([plan.bridge, *plan.tunnels])}", *_unbridged_pods(plan, "oifname", "daddr")]
+    untranslated = ("ct state invalid,untracked", "ct status & dnat == 0")
+    return [f"{match} {state} jump members-only" for match in to_pods for state in untranslated]
+
+
+def _own_address_rules(plan: TablePlan, host: HostRoutes) -> list[str]:
+    """Guard the addresses of the bridge and the tunnels, and the cluster IPs of the userspace proxy."""
+    addresses = [ipaddress.ip_network(own.network_address + offset) for own in plan.own for offset in (0, 1)]
+    addresses += [part for cidr in plan.service_cidrs for part in host.free(cidr)]
+    # A network that the host has just joined keeps its addresses.
+    untranslated = "ct status & dnat == 0 fib daddr . iif type != local"
+    return [f"{match} {untranslated} jump members-only" for match in nft_matches("daddr", addresses)]
+
+
+def _private_address_rules(plan: TablePlan) -> list[str]:
+    """Keep neighbours away from the Node address."""
     if not plan.private_address:
         return []
     address = ipaddress.ip_network(plan.private_address)
     outside = f"iifname != {_names(plan.trusted_links)}"
-    rules = [f'iifname "veth*" {NFT_FAMILIES[own.version]} saddr {own} accept' for own in plan.own if plan.is_unbridged]
+    rules = [f"{match} accept" for match in _unbridged_pods(plan, "iifname", "saddr")]
     rules.append(f"{NFT_FAMILIES[address.version]} daddr {plan.private_address} {outside} drop")
-    for cidr in plan.service_cidrs:
-        if parts := host.free(cidr):
-            target = f"{NFT_FAMILIES[parts[0].version]} daddr {nft_set(parts)}"
-            rules.append(f"{target} {outside} ct state new fib daddr type != local drop")
     return rules
 
 

@@ -3,7 +3,7 @@
 CNI covers one pod's interface and nothing else. Routes to other nodes, masquerading, the host's firewall and an address
 for cluster DNS come from the node part of the `bridge` driver. That part creates the bridge before the plugin `bridge`
 would, because DNS needs its address before the first pod. With other plugins, such as `ptp`, the bridge has no ports.
-In mode `external` the node part is left out.
+In mode `external` the node part is left out, except that `metadata.py` keeps pods from the cloud's metadata.
 
 With `conf_dir`, a pod installs the plugins, so `setup` succeeds without them and only `status` fails until they are
 there.
@@ -38,10 +38,11 @@ from windlass import NetworkDriverError, NetworkInUseError
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.network import Attachment, NetworkPod, NodeNetworkConfig, NodePeer
+from windlass_hostlib.host_access import HostAccess
 from windlass_network.bridge import links
 from windlass_network.bridge.driver import DEFAULT_BRIDGE, BridgeDriver
 from windlass_network.bridge.modes import VXLAN
-from windlass_network.cni import conflist
+from windlass_network.cni import conflist, metadata
 from windlass_network.cni.attachments import Attachments, Record, namespace_identity
 from windlass_network.cni.conflist import BIN_DIRS, EXTERNAL
 from windlass_network.netlink import in_thread
@@ -76,6 +77,11 @@ class CniDriver:
         self._config: NodeNetworkConfig | None = None
         self._attachments: Attachments | None = None
         self._node: BridgeDriver | None = None
+        self._access = HostAccess()
+        self._metadata = metadata.MetadataTable()
+        self._pod_ips: dict[str, Sequence[str]] = {}
+        """By sandbox, the pod's addresses. In mode `external` they may be outside the cluster's ranges."""
+        self._metadata_lock = asyncio.Lock()
         self._bridge = ""
         self._unbridged = False
         self._failures: dict[str, str] = {}
@@ -149,7 +155,27 @@ class CniDriver:
                 pod_links=POD_LINKS,
                 is_unbridged=self._is_unbridged,
             )
+            await self._node.set_access(self._access)
             await self._node.setup(config)
+        else:
+            records = await in_thread(self._pool, self._attachments.records)
+            self._pod_ips |= {record.sandbox_id: record.ips for record in records if record.result is not None}
+            await self._guard_metadata()
+
+    async def set_access(self, access: HostAccess) -> None:
+        """Apply what pods may reach, and who may reach them."""
+        self._access = access
+        if self._node is not None:
+            await self._node.set_access(access)
+        await self._guard_metadata()
+
+    async def _guard_metadata(self) -> None:
+        if self._config is None or self._mode != EXTERNAL or self._bridge:
+            return
+        async with self._metadata_lock:
+            pod_ips = [ip for ips in self._pod_ips.values() for ip in ips]
+            wanted = metadata.ruleset(self._config, pod_ips, self._access.metadata_clients)
+            await in_thread(self._pool, self._metadata.sync, wanted)
 
     def _claim_bridge(self) -> str:
         """Return the node's bridge, after recording it; '' if it has none."""
@@ -183,15 +209,21 @@ class CniDriver:
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the features that the host's configuration breaks."""
-        return await self._node.degradations() if self._node is not None else ()
+        return await self._node.degradations() if self._node is not None else self._metadata.degradations
 
     async def add(self, sandbox_id: str, netns_path: str) -> Attachment:
         """Attach a sandbox whose pod is unknown."""
-        return await _run_plugins(self._add, sandbox_id, netns_path, None)
+        return await self._attach(sandbox_id, netns_path, None)
 
     async def add_for_pod(self, sandbox_id: str, netns_path: str, pod: NetworkPod) -> Attachment:
         """Run ADD, unless it has succeeded for this namespace before."""
-        return await _run_plugins(self._add, sandbox_id, netns_path, pod)
+        return await self._attach(sandbox_id, netns_path, pod)
+
+    async def _attach(self, sandbox_id: str, netns_path: str, pod: NetworkPod | None) -> Attachment:
+        attachment = await _run_plugins(self._add, sandbox_id, netns_path, pod)
+        self._pod_ips[sandbox_id] = attachment.ips
+        await self._guard_metadata()
+        return attachment
 
     def _add(self, sandbox_id: str, netns_path: str, pod: NetworkPod | None) -> Attachment:
         _, attachments = self._ready()
@@ -289,6 +321,7 @@ class CniDriver:
                 attachments.delete(sandbox_id)
 
         await _run_plugins(work)
+        self._pod_ips.pop(sandbox_id, None)
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
         """Run DEL for every other sandbox. One failure does not stop the others."""
@@ -316,6 +349,7 @@ class CniDriver:
         self._ready()
         if self._node is not None:
             await self._node.status()
+        await self._guard_metadata()
         await in_thread(self._pool, self._load)
         if failures := list(self._failures.values()):
             raise NetworkDriverError(f"no pod can be attached: {failures[0]}")
@@ -329,6 +363,7 @@ class CniDriver:
         finally:
             if self._node is not None:
                 await self._node.teardown()
+            await in_thread(self._pool, self._metadata.remove)
         await in_thread(self._pool, shutil.rmtree, self._directory(), True)
         self._config = None
         self._attachments = None

@@ -7,7 +7,7 @@ cluster IP. Client addresses are not preserved, and connections close when the a
 
 import asyncio
 import socket
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 
 from pyroute2.iproute import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -16,12 +16,13 @@ from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, Served, ServiceKey
+from windlass_hostlib.hostnet.traffic import Port
 from windlass_network.host_routes import SERVICE_ROUTES, HostRoutes, overlap_degradations, read_host_routes
 from windlass_network.netlink import with_netlink
 from windlass_network.services.frontends import Frontend, age_of, family_of, plan_frontends
 from windlass_network.services.kernel import claim_node, unroute_services
 from windlass_network.services.link_addresses import LinkAddresses, claimed
-from windlass_network.services.martians import is_within
+from windlass_network.services.martians import is_loopback, is_within
 from windlass_network.userspace.claims import Place, places_of
 from windlass_network.userspace.listeners import Listeners, Wanted
 
@@ -56,6 +57,14 @@ class UserspaceProxy:
             log.warning(
                 "cluster_addresses_not_served", error=str(error), reason="the host agent is not permitted to add routes"
             )
+
+    def follow_ports(self, report: Callable[[Collection[Port]], None]) -> None:
+        """Report the sockets that are open. A port that a process of the host has is not among them."""
+
+        def on_change(places: Collection[Place]) -> None:
+            report([Port(protocol, port, address) for protocol, address, port in places if not is_loopback(address)])
+
+        self._listeners.on_change = on_change
 
     def _ready(self) -> NodeProxyConfig:
         if self._config is None:

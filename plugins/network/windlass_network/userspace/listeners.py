@@ -3,7 +3,7 @@
 import errno
 import os
 import socket
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from windlass.plugin.interfaces.proxy import ProxyProblem, ServiceKey, described
 from windlass_network.services.frontends import WAIT, Frontend
@@ -29,6 +29,8 @@ class Listeners:
         self._claims = Claims()
         self._open: dict[Place, TcpListener | UdpListener] = {}
         self.unavailable = ""
+        self.on_change: Callable[[Collection[Place]], None] = lambda _places: None
+        """Receives the open places."""
 
     async def replace(self, wanted: Wanted) -> list[ProxyProblem]:
         """Serve exactly these places. Of two claims to a place, the first one wins."""
@@ -46,6 +48,7 @@ class Listeners:
             listener.expire_flows()
         for place in self._claims.places() - self._open.keys():
             await self._serve(place)
+        self.on_change(self._open.keys())
 
     def close(self) -> None:
         """Close all sockets."""
@@ -61,6 +64,7 @@ class Listeners:
         for place in places:
             if reason := await self._serve(place):
                 failed[place] = reason
+        self.on_change(self._open.keys())
         problems = []
         for key, claimed in wanted.items():
             for place in sorted(claimed):

@@ -23,7 +23,7 @@ from windlass.plugin.hostfs.files import write_atomically
 from windlass_hostlib.encryption import TUNNELS, Report, Setting, Stage, Tunnel
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
-from windlass_hostlib.hostnet.traffic import ClusterTraffic
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, Port
 from windlass_network.host_routes import HostRoutes
 from windlass_network.netlink import add_address, ignoring, index_of, remove_link
 from windlass_network.nftables.generation import read_generation
@@ -32,6 +32,7 @@ from windlass_network.wireguard.device import Device, Session, open_device
 from windlass_network.wireguard.keys import Key, load_key
 from windlass_network.wireguard.paths import Path
 from windlass_network.wireguard.plan import (
+    INTERNAL,
     Endpoint,
     Member,
     allowed_ranges,
@@ -58,6 +59,7 @@ class Mesh:
         self._site = site
         self.peers: Sequence[Member] = ()
         self.firewall_problems: Sequence[str] = ()
+        self.host_ports: Sequence[Port] = ()
         self.taken: Sequence[str] = ()
         self.save_problem = ""
         """Why the file of the tunnels is out of date."""
@@ -120,11 +122,18 @@ class Mesh:
         wanted = ruleset.ruleset(
             ruleset.TablePlan(link, self._site.bridge, own, self.peers, self._setting, *ranges, servers), host
         )
-        if (wanted, read_generation()) != self._filtered:
+        traffic = ClusterTraffic(
+            link,
+            sorted({4, *(network.version for network in own.ranges), 6 if ":" in own.address else 4}),
+            udp_port=self._site.port,
+            host_ports=self.host_ports,
+            # Pods arrive masqueraded, with an address of their node's pod range.
+            tunnel_machines=[str(INTERNAL), *(peer.address for peer in self.peers if peer.address)],
+        )
+        if (wanted, traffic, read_generation()) != self._filtered:
             run_tool("nft", "-f", "-", stdin=wanted)
-            versions = sorted({4, *(network.version for network in own.ranges), 6 if ":" in own.address else 4})
-            self.firewall_problems = open_firewall(ClusterTraffic(link, versions, udp_port=self._site.port))
-            self._filtered = wanted, read_generation()
+            self.firewall_problems = open_firewall(traffic)
+            self._filtered = wanted, traffic, read_generation()
 
     def _open(self, netlink: Any, own: Member, *, is_published: bool) -> None:
         """Create and configure the link. A new key is used only once the peers can know it."""

@@ -22,6 +22,7 @@ from windlass.objects import annotations_of, is_condition_true, labels_of
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostlib.encryption import REPORT, SETTING, Setting, Stage, setting_of
 from windlass_hostlib.following import NodeAccess
+from windlass_hostlib.hostnet.traffic import Port
 from windlass_network.host_routes import HostRoutes
 from windlass_network.netlink import in_thread, with_netlink
 from windlass_network.wireguard.site import Site
@@ -47,6 +48,8 @@ class Encryption:
         self._read_routes = read_routes
         self._fit_mtu = fit_mtu
         self.access: NodeAccess | None = None
+        self.host_ports: Sequence[Port] = ()
+        """The ports of the host that other nodes' pods need."""
         self.is_ready = False
         """Whether the bridge is set up."""
         self._site: Site | None = None
@@ -125,6 +128,7 @@ class Encryption:
         assert self.access is not None
         assert self._site is not None
         mesh = self._mesh = self._mesh or Mesh(self._site)
+        mesh.host_ports = self.host_ports
         node = self._node
         nodes = self.access.nodes.list()
         clock = self.access.clock

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from windlass_hostlib.encryption import Setting, Stage
 from windlass_hostlib.hostnet.ipam import Network
-from windlass_network.host_routes import NFT_FAMILIES, VXLAN_MATCH, HostRoutes, nft_set, subtract
+from windlass_network.host_routes import NFT_FAMILIES, VXLAN_MATCH, HostRoutes, nft_matches, subtract
 from windlass_network.wireguard.plan import INTERNAL, Member
 
 TABLE = "windlass-wireguard"
@@ -64,12 +64,6 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
     return f"{REMOVAL}table inet {TABLE} {{\n{body}}}\n"
 
 
-def _matches(field: str, networks: Sequence[Network]) -> Iterator[str]:
-    for version, word in NFT_FAMILIES.items():
-        if chosen := [network for network in networks if network.version == version]:
-            yield f"{word} {field} {nft_set(chosen)}"
-
-
 def _remote(plan: TablePlan, host: HostRoutes) -> list[Network]:
     """Return what is reached only through a tunnel. That includes the pods of nodes that have none."""
     free = [
@@ -90,23 +84,23 @@ def _machines(plan: TablePlan) -> list[Network]:
 def _incoming(plan: TablePlan, host: HostRoutes) -> Iterator[str]:
     word = "ip6" if ":" in plan.own.address else "ip"
     yield f"{VXLAN_MATCH} fib daddr type local drop"
-    yield from (f"{match} drop" for match in _matches("saddr", _remote(plan, host)))
+    yield from (f"{match} drop" for match in nft_matches("saddr", _remote(plan, host)))
     yield f'iifname {{ "{plan.bridge}", "docker0" }} accept'
     if plan.own.address:
         yield from (
-            f"{match} {word} daddr {plan.own.address} goto machines" for match in _matches("saddr", _machines(plan))
+            f"{match} {word} daddr {plan.own.address} goto machines" for match in nft_matches("saddr", _machines(plan))
         )
-    yield from (f"{match} accept" for match in _matches("saddr", [*map(ipaddress.ip_network, plan.api_addresses)]))
-    yield from (f"{match} drop" for match in _matches("daddr", [*plan.own.ranges, *_remote(plan, host)]))
+    yield from (f"{match} accept" for match in nft_matches("saddr", [*map(ipaddress.ip_network, plan.api_addresses)]))
+    yield from (f"{match} drop" for match in nft_matches("daddr", [*plan.own.ranges, *_remote(plan, host)]))
     services = [part for cidr in plan.service_cidrs for part in host.free(cidr)]
-    yield from (f"{match} fib daddr type != local drop" for match in _matches("daddr", services))
+    yield from (f"{match} fib daddr type != local drop" for match in nft_matches("daddr", services))
 
 
 def _outgoing(plan: TablePlan, host: HostRoutes) -> Iterator[str]:
     word = "ip6" if ":" in plan.own.address else "ip"
-    yield from (f"{match} drop" for match in _matches("daddr", _remote(plan, host)))
-    for match in _matches("daddr", _machines(plan)):
+    yield from (f"{match} drop" for match in nft_matches("daddr", _remote(plan, host)))
+    for match in nft_matches("daddr", _machines(plan)):
         pods = [network for network in plan.own.ranges if NFT_FAMILIES[network.version] == word]
-        yield from (f"{match} {source} drop" for source in _matches("saddr", pods))
+        yield from (f"{match} {source} drop" for source in nft_matches("saddr", pods))
         if plan.own.address:
             yield f"{match} {word} saddr {plan.own.address} goto machines"

@@ -1,11 +1,13 @@
 """A node with two pods and a client outside, for proxies: each is a network namespace."""
 
 import asyncio
+import contextlib
 import subprocess
 import sys
 
 import pytest
 
+from tests.support.network_lab import Lab
 from windlass.testing.conformance.proxy import NODE_IP, ONE, TWO
 
 CLIENT_IP = "192.0.2.2"
@@ -149,3 +151,12 @@ def reach(network):
         return None if answer == ["refused"] else answer[0]
 
     return connect
+
+
+@pytest.fixture
+async def lab(tmp_path):
+    with contextlib.ExitStack() as stack:
+        lab = Lab(tmp_path, stack)
+        yield lab
+        for node in lab.nodes:
+            await node.proxy.teardown()

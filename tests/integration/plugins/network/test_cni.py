@@ -4,6 +4,7 @@ import asyncio
 import errno
 import fcntl
 import json
+import socket
 import subprocess
 import sys
 from contextlib import asynccontextmanager
@@ -12,11 +13,14 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.network_lab import connect
+from windlass.apimachinery import cloud_metadata
 from windlass.errors import NetworkDriverError, NetworkInUseError
 from windlass.plugin.interfaces.network import NetworkPod, NodeNetworkConfig, NodePeer, PortMapping
 from windlass.testing.conformance.network import NetworkConformance
 from windlass.testing.netns import NetworkNamespaces, private_network
-from windlass_hostlib.hostnet.traffic import NODE_LINK
+from windlass_hostlib.host_access import HostAccess
+from windlass_hostlib.hostnet.traffic import NODE_LINK, Port
 from windlass_network.cni.driver import THREADS, CniDriver
 
 pytestmark = pytest.mark.cni
@@ -167,6 +171,7 @@ async def test_a_ptp_pod_reaches_the_private_node_address(node, netns):
     run("iptables -P INPUT DROP")
     run("iptables -P OUTPUT DROP")
     driver, path = node.build(), netns()
+    await driver.set_access(HostAccess(ports=(Port("tcp", 9),)))
     await driver.setup(replace(node.config(), node_ip="10.243.0.1"))
     await driver.add("one", path)
     assert "10.243.0.1 iifname !=" in run("nft list table inet windlass-bridge-wl0")
@@ -373,3 +378,23 @@ async def test_a_directory_may_be_filled_after_the_setup(node, netns, section, b
     assert (await driver.add("one", netns())).ips == ("10.201.7.2",)
     assert "veth" in run(f"ip -o link show master {bridge}")
     await driver.teardown()
+
+
+@pytest.mark.parametrize(("mode", "plugin"), [("external", "ptp"), ("vxlan", "bridge"), ("vxlan", "ptp")])
+async def test_only_allowed_pods_reach_the_metadata(node, netns, monkeypatch, mode, plugin):
+    """A documentation range stands in for the real one."""
+    monkeypatch.setattr(cloud_metadata, "METADATA_RANGES", ("203.0.113.0/24",))
+    run("ip address add 203.0.113.254 dev eth0")
+    node.configure({"type": plugin, "ipam": {"type": "host-local", "routes": [{"dst": "203.0.113.0/24"}]}})
+    with socket.create_server(("203.0.113.254", 8080)):
+        driver = await node.start(mode=mode)
+        pod = netns()
+        ips = (await driver.add("one", pod)).ips
+        assert connect(pod, "203.0.113.254") == "rejected"
+        run("nft flush ruleset")
+        await driver.setup(node.config())
+        assert connect(pod, "203.0.113.254") == "rejected"
+        await driver.set_access(HostAccess(metadata_clients=tuple(ips)))
+        assert connect(pod, "203.0.113.254") == "open"
+    await driver.teardown()
+    assert "windlass" not in run("nft list tables")

@@ -4,135 +4,27 @@ import contextlib
 import ipaddress
 import os
 import socket
-import subprocess
-from dataclasses import dataclass
 
 import pytest
 
 from tests.support.needs import unavailable
+from tests.support.network_lab import DROP_SECONDS, PODS, PRIVATE, SERVICES, VIP, Lab, connect, sh, state_of
 from windlass.errors import NetworkDriverError
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
 from windlass.plugin.interfaces.policy import PolicyState
-from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
-from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service
-from windlass.testing.netns import NetworkNamespaces
+from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass_cluster.hosts.simulated import Underlay, create_hosts, remove_hosts
+from windlass_hostlib.host_access import HostAccess
 from windlass_hostlib.hostnet.namespaces import entered
 from windlass_hostlib.hostnet.tools import find_tool
+from windlass_hostlib.hostnet.traffic import Port
 from windlass_network.bridge.driver import BridgeDriver
-from windlass_network.nftables.driver import NftablesProxy
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.driver import NftablesPolicies
 from windlass_network.policy.ruleset import table_of
 from windlass_network.userspace.driver import UserspaceProxy
 
 pytestmark = pytest.mark.root
-PODS, SERVICES = ["10.244.0.0/16", "fd00:244::/48"], ["10.96.0.0/12"]
-VIP, PRIVATE = "10.96.0.20", "172.30.255.1"
-NODE_PORT = [{"port": 80, "protocol": "TCP", "nodePort": 30080}]
-DROP_SECONDS = 0.3
-
-
-def sh(namespace, script):
-    with entered(namespace):
-        done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, f"{script}: {done.stderr}"
-    return done.stdout
-
-
-def connect(namespace, address, port=8080, timeout=10):
-    """Return `open`, `dropped` or `rejected`. The kernel completes the handshake, so the server need not accept."""
-    try:
-        with entered(namespace), socket.create_connection((address, port), timeout):
-            return "open"
-    except TimeoutError:
-        return "dropped"
-    except OSError:
-        return "rejected"
-
-
-def state_of(namespace):
-    """Return everything that a node may change on its host."""
-    return sh(
-        namespace,
-        "ip -br link | cut -d' ' -f1; ip -4 route show table all | sed 's/ linkdown//'; nft -s list ruleset; "
-        "cd /proc/sys/net; grep . bridge/bridge-nf-call-* ipv[46]/conf/*/forwarding ipv[46]/conf/*/accept_r*",
-    )
-
-
-@dataclass
-class Node:
-    namespace: str
-    config: NodeNetworkConfig
-    bridge: BridgeDriver
-    proxy: NftablesProxy
-
-    async def reasons(self):
-        return [one.reason for driver in (self.bridge, self.proxy) for one in await driver.degradations()]
-
-    async def serve(self, pod_ip, cluster_ip=VIP):
-        web = service("web", cluster_ip, type="NodePort", ports=NODE_PORT)
-        await self.proxy.sync(keyed(ServiceState(web, [endpoint_slice(endpoint(pod_ip))])))
-
-    async def stop(self):
-        await self.proxy.teardown()
-        await self.bridge.teardown()
-
-
-class Lab:
-    """A host and its neighbour on one link. The neighbour is also the host's default gateway."""
-
-    def __init__(self, directory, stack):
-        self.directory, self.stack = directory, stack
-        self.new = stack.enter_context(contextlib.closing(NetworkNamespaces()))
-        self.nodes = []
-        self.host, self.neighbour = self.new(), self.new()
-        sh(self.host, f"ip link add eth0 type veth peer name eth0 netns {self.neighbour.split('/')[2]}")
-        for number, namespace in enumerate((self.host, self.neighbour), 1):
-            sh(
-                namespace,
-                f"ip link set lo up; ip link set eth0 up; ip address add 192.0.2.{number}/24 dev eth0; "
-                "sysctl -qw net.ipv4.ip_forward=0 net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0",
-            )
-            self.listen(namespace)
-        sh(self.host, "ip route add default via 192.0.2.2")
-
-    def listen(self, namespace, port=8080):
-        with entered(namespace):
-            server = socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True)
-        return self.stack.enter_context(server)
-
-    async def node(self, namespace, address, number=1, **options):
-        own = [f"10.244.{number}.0/24", f"fd00:244:0:{number}::/64"]
-        config = NodeNetworkConfig(f"node-{number}", address, own, PODS, SERVICES, str(self.directory / str(number)))
-        node = Node(
-            namespace, config, BridgeDriver(namespace=namespace, **options), NftablesProxy(Nft(namespace=namespace))
-        )
-        self.nodes.append(node)
-        await node.bridge.setup(config)
-        await self.set_up_proxy(node)
-        return node
-
-    async def set_up_proxy(self, node):
-        config = node.config
-        await node.proxy.setup(
-            NodeProxyConfig(config.node_name, [config.node_ip], PODS, SERVICES, node.bridge.node_addresses())
-        )
-
-    async def pod(self, node):
-        namespace = self.new()
-        ips = (await node.bridge.add(namespace, namespace)).ips
-        self.listen(namespace)
-        return namespace, ips
-
-
-@pytest.fixture
-async def lab(tmp_path):
-    with contextlib.ExitStack() as stack:
-        lab = Lab(tmp_path, stack)
-        yield lab
-        for node in lab.nodes:
-            await node.proxy.teardown()
 
 
 def drop_by_default(namespace, backend):
@@ -158,11 +50,17 @@ async def test_cluster_traffic_passes_a_firewall_that_drops_by_default(lab, back
         await lab.node(lab.neighbour, "192.0.2.2", 2, mode=mode),
     )
     for node, other in ((one, two.config), (two, one.config)):
-        await node.bridge.set_peers([NodePeer(other.node_name, [other.node_ip], other.pod_cidrs)])
+        peers = [NodePeer(other.node_name, [other.node_ip], other.pod_cidrs)]
+        await node.bridge.set_peers(peers)
+        await node.proxy.set_peers(peers)
     (client, _), (_, near), (_, far) = await lab.pod(one), await lab.pod(one), await lab.pod(two)
 
-    for target in (*near, *far[: 2 if mode == "vxlan" else 1], "10.244.1.1", "192.0.2.1", "192.0.2.2"):
+    for target in (*near, *far[: 2 if mode == "vxlan" else 1], "192.0.2.2"):
         assert connect(client, target) == "open", target
+    lab.listen(lab.host, 53)
+    assert connect(client, "10.244.1.1", 53) == connect(client, "fd00:244:0:1::1", 53) == "open"
+    for target in ("10.244.1.1", "fd00:244:0:1::1", "192.0.2.1"):
+        assert connect(client, target) == "rejected", "pods get only the ports that the cluster needs"
     for target in (near[0], far[0]):
         await one.serve(target)
         assert connect(client, VIP, 80) == connect(lab.host, VIP, 80) == "open"
@@ -231,12 +129,20 @@ async def test_a_hand_written_ruleset_is_reported_with_a_command_that_works(lab)
     sh(lab.host, f"nft 'add table inet filter; {chain.format('forward')}; {chain.format('input')}'")
     sh(lab.host, "nft add rule inet filter input ct state established accept")
     node = await lab.node(lab.host, "192.0.2.1")
-    pod, _ = await lab.pod(node)
+    pod, ips = await lab.pod(node)
     (degradation,) = await node.bridge.degradations()
     sh(lab.host, degradation.message.split("`")[3])
     await node.bridge.status()
     assert await node.reasons() == []
-    assert connect(pod, "192.0.2.2") == connect(pod, "192.0.2.1") == "open"
+    lab.listen(lab.host, 53)
+    assert connect(pod, "192.0.2.2") == connect(pod, "10.244.1.1", 53) == connect(pod, "fd00:244:0:1::1", 53) == "open"
+    assert connect(lab.host, ips[0]) == "open"
+    assert connect(pod, "192.0.2.1", timeout=DROP_SECONDS) == "dropped"
+    await node.bridge.set_access(HostAccess(ports=(Port("tcp", 8080),)))
+    assert connect(pod, "192.0.2.1") == "open", "the same rules serve a port that is needed later"
+    assert connect(lab.neighbour, "192.0.2.1", timeout=DROP_SECONDS) == "dropped"
+    await node.stop()
+    assert sh(lab.host, "nft list tables") == "table inet filter\n"
 
 
 @pytest.mark.parametrize(("network", "ranges"), [("10.110.0.{}/20", 1), ("10.244.128.{}/20", 1), ("10.110.0.{}/8", 2)])
@@ -353,9 +259,11 @@ def test_simulated_hosts_pass_the_machines_firewall(tmp_path):
         one, two = (f"/run/netns/{host.namespace}" for host in hosts)
         with entered(lab.host):
             try:
-                assert create_hosts(underlay, hosts) == []
+                assert create_hosts(underlay, hosts, 6443) == []
                 lab.listen(two)
-                assert connect(one, hosts[1].ip) == connect(one, underlay.address) == "open"
+                lab.listen(lab.host, 6443)
+                assert connect(one, hosts[1].ip) == connect(one, underlay.address, 6443) == "open"
+                assert connect(one, underlay.address) == "rejected"
             finally:
                 assert remove_hosts(underlay, hosts) == []
         assert rules() == before

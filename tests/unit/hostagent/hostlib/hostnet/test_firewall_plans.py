@@ -5,8 +5,9 @@ import re
 import pytest
 
 from windlass_hostlib.hostnet.firewall import nftables_advice, nftables_port_advice
+from windlass_hostlib.hostnet.host_input import NEIGHBOUR_DISCOVERY
 from windlass_hostlib.hostnet.iptables import accept_rules, parse_table, plan_accept, plan_removal
-from windlass_hostlib.hostnet.traffic import ClusterTraffic, Tunnel
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, Port, Tunnel
 
 RULE, JUMP = "-i wl0 -j ACCEPT", "-j WINDLASS-FWD-wl0"
 OURS = f"-N WINDLASS-FWD-wl0\n-A WINDLASS-FWD-wl0 {RULE}\n"
@@ -70,19 +71,39 @@ def test_removal_deletes_every_jump_and_then_the_chain(hook, short, jumps):
 
 SERVICES = "-m connmark --mark 0x2000/0x2000"
 REPLIES = "-m conntrack --ctstate RELATED,ESTABLISHED,DNAT"
+ESTABLISHED = "-m conntrack --ctstate RELATED,ESTABLISHED"
 TUNNEL = Tunnel("vx0", 8472, "eth0", ["192.0.2.2", "2001:db8::2"])
 
 
-def accepted(traffic):
-    rules = accept_rules(traffic, 4)
+def accepted(traffic, version=4):
+    rules = accept_rules(traffic, version)
     return {hook: {rule.removesuffix(" -j ACCEPT") for rule in rules[hook]} for hook in rules}
+
+
+def to_host(origin):
+    return {f"{origin} {match}" for match in (ESTABLISHED, "-p tcp -m tcp --dport 53", "-p udp -m udp --dport 53")}
 
 
 def test_a_single_node_accepts_only_its_bridge_and_services():
     assert accepted(ClusterTraffic("wl0")) == {
-        "INPUT": {"-i wl0", SERVICES},
+        "INPUT": {*to_host("-i wl0"), SERVICES},
         "OUTPUT": {"-o wl0", SERVICES},
         "FORWARD": {"-i wl0", f"-o wl0 {REPLIES}", SERVICES},
+    }
+
+
+def test_each_ip_version_gets_its_own_ports_and_machines():
+    ports = [Port("tcp", 53, "10.0.0.1"), Port("udp", 53, "fd00::1")]
+    traffic = ClusterTraffic("wg0", host_ports=ports, tunnel_machines=["192.0.2.2"])
+    common = {SERVICES, f"-i wg0 {ESTABLISHED}"}
+    assert accepted(traffic)["INPUT"] - common == {
+        "-d 10.0.0.1/32 -i wg0 -p tcp -m tcp --dport 53",
+        "-s 192.0.2.2/32 -i wg0",
+    }
+    assert accepted(traffic, 6)["INPUT"] - common == {
+        "-d fd00::1/128 -i wg0 -p udp -m udp --dport 53",
+        "-i wg0 -p ipv6-icmp -m icmp6 --icmpv6-type 135",
+        "-i wg0 -p ipv6-icmp -m icmp6 --icmpv6-type 136",
     }
 
 
@@ -90,7 +111,11 @@ def test_peers_and_unbridged_pods_are_accepted_by_address():
     alone = accepted(ClusterTraffic("wl0"))
     found = accepted(ClusterTraffic("wl0", tunnel=TUNNEL, machines=["192.0.2.3"], unbridged_pods=["10.0.0.0/24"]))
     sent, received = "-s 10.0.0.0/24 -i veth+", "-d 10.0.0.0/24 -o veth+"
-    assert found["INPUT"] - alone["INPUT"] == {"-i vx0", "-s 192.0.2.2/32 -p udp -m udp --dport 8472", sent}
+    assert found["INPUT"] - alone["INPUT"] == {
+        *to_host("-i vx0"),
+        "-s 192.0.2.2/32 -p udp -m udp --dport 8472",
+        *to_host(sent),
+    }
     assert found["OUTPUT"] - alone["OUTPUT"] == {"-o vx0", "-d 192.0.2.2/32 -p udp -m udp --dport 8472", received}
     assert found["FORWARD"] - alone["FORWARD"] == {
         "-i vx0 -o wl0",
@@ -144,16 +169,17 @@ def advised_matches(hook, rule, traffic, table="inet site"):
 
 
 LINKS, MARK = 'iifname { "wl0", "vx0" }', "ct mark & 0x2000 == 0x2000"
+NEEDED = "ct mark & 0x1000 == 0x1000"
 
 
 @pytest.mark.parametrize(
     ("hook", "rule", "tunnel", "matches"),
     [
         ("forward", "counter", TUNNEL, [LINKS, MARK, 'oifname "wl0"']),
-        ("input", "counter", TUNNEL, [LINKS, MARK, "udp dport 8472"]),
-        ("input", "counter", Tunnel("vx0", 8472, "eth0"), [LINKS, MARK]),
-        ("input", 'iifname "wl1" accept', None, ['iifname { "wl0" }', MARK]),
-        ("input", 'iifname "wg*" accept', None, ['iifname { "wl0" }', MARK]),
+        ("input", "counter", TUNNEL, [f"{LINKS} {NEEDED}", MARK, "udp dport 8472"]),
+        ("input", "counter", Tunnel("vx0", 8472, "eth0"), [f"{LINKS} {NEEDED}", MARK]),
+        ("input", 'iifname "wl1" accept', None, [f'iifname {{ "wl0" }} {NEEDED}', MARK]),
+        ("input", 'iifname "wg*" accept', None, [f'iifname {{ "wl0" }} {NEEDED}', MARK]),
         ("input", "jump other", TUNNEL, []),
     ],
 )
@@ -167,7 +193,7 @@ SENT4, SENT6 = 'iifname "veth*" ip saddr 10.0.0.0/24', 'iifname "veth*" ip6 sadd
 @pytest.mark.parametrize(
     ("table", "hook", "links", "matches"),
     [
-        ("inet site", "input", '"wl0"', [SENT4, SENT6]),
+        ("inet site", "input", '"wl0"', [f"{SENT4} {NEEDED}", f"{SENT6} {NEEDED}", f"{SENT6} {NEIGHBOUR_DISCOVERY}"]),
         ("ip site", "forward", '"wl0"', [SENT4, 'oifname "veth*" ip daddr 10.0.0.0/24']),
         ("inet site", "input", '{ "wl0", "veth*" }', []),
     ],

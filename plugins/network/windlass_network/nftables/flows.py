@@ -108,6 +108,10 @@ class FlowTable:
         while self._sockets:
             self._sockets.popitem()[1].close()
 
+    def answered(self) -> list[Flow]:
+        """Return the flows of both IP versions that have had a reply."""
+        return [flow for flow in self._list(socket.AF_UNSPEC) if flow.status & IPS_SEEN_REPLY]
+
     def forget_stale_udp(self, frontends: UdpFrontends, version: int, ports: Collection[int] | None) -> None:
         """Delete the stale UDP flows of an IP version to these ports; None means to any port."""
         family = FAMILIES[version]

@@ -9,6 +9,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts.upgrade.defaults import (
+    connections,
     ingress_backends,
     isolation,
     runtime_handlers,
@@ -18,6 +19,7 @@ from windlass_cluster.rollouts.upgrade.defaults import (
 from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
+    connections.find,
     ingress_backends.find,
     isolation.find,
     runtime_handlers.find,

@@ -87,13 +87,14 @@ class DockerEngine:
             self._api_version = str(found["ApiVersion"])
         return self._api_version
 
-    async def request(
+    async def request(  # noqa: PLR0913 - the parts of a request
         self,
         method: str,
         path: str,
         *,
         params: Mapping[str, str] | None = None,
         body: Any = None,
+        headers: Mapping[str, str] | None = None,
         seconds: float = 0.0,
         fresh: bool = False,
     ) -> Any:
@@ -103,7 +104,8 @@ class DockerEngine:
         connections, and kills what was started through them.
         """
         url = await self.url(path)
-        return await self._request(method, url, seconds or self._seconds, fresh=fresh, params=params, json=body)
+        seconds = seconds or self._seconds
+        return await self._request(method, url, seconds, fresh=fresh, params=params, json=body, headers=headers)
 
     async def _request(self, method: str, url: str, seconds: float, *, fresh: bool = False, **options: Any) -> Any:
         async def exchange() -> tuple[int, str]:

@@ -100,6 +100,9 @@ def test_a_pull_needs_the_pods_secret(node, registry):
     )
     node.kubectl("delete", "pod", "stranger")
     run(node, "member", image=image, imagePullSecrets=[{"name": "login"}])
+    node.create("default", pod_manifest("stranger", image=image))
+    node.wait_said(lambda: str(node.get("pod", "stranger").get("status")), "a Secret that this pod lacks")
+    node.kubectl("delete", "pod", "stranger")
 
 
 def test_containers_outlive_the_agent_and_containerd(node):

@@ -63,5 +63,9 @@ def test_a_deployment_runs_from_a_private_registry(alone, registry):
         lambda: str(alone.get("pod", "anonymous", "-n", "default")["status"]),
         f"{registry.host} responded 401 Unauthorized: authentication required (without credentials)",
     )
+    cached = pod("cached", image)
+    cached["spec"]["containers"][0]["imagePullPolicy"] = "IfNotPresent"
+    alone.create("default", cached)
+    alone.wait_said(lambda: str(alone.get("pod", "cached", "-n", "default")["status"]), "a Secret that this pod lacks")
     report = alone.windlass("doctor", "--data-dir", str(alone.data_dir), check=False).stdout
     assert f"{registry.host} responds" in report

@@ -337,7 +337,9 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
             await first(pull, _report_progress(context, pod, container))
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}{note}', name)
-        raise RuntimeDriverError(f"{error}{note}", reason=error.reason) from error
+        if note:
+            raise RuntimeDriverError(f"{error}{note}", reason=error.reason) from error
+        raise
     found = await context.images.status(image)
     if found is not None:
         await context.images.records.grant(image, found, pod["metadata"]["uid"])

@@ -140,6 +140,8 @@ class Images:
             before = await self._all_tags()
             await self._pull(image, auth)
             found = await self.status(image)
+            if "@" in image and found is not None and found.id in before:
+                await self._check_access(image, auth)
         except RuntimeDriverError as error:
             is_rejected = isinstance(error, DockerApiError) and error.status_code == 400
             invalid = is_rejected or error.reason == "InvalidImageName"
@@ -169,6 +171,12 @@ class Images:
                         last[layer] = message
         except TimeoutError:
             raise RuntimeDriverError(f"the pull made no progress for {self._progress_seconds:g} s") from None
+
+    async def _check_access(self, image: str, auth: RegistryAuth | None) -> None:
+        """Have the registry check the login. Docker completes a pull by digest from its cache, with any login."""
+        headers = await _login_headers(auth, Reference.parse(image).registry)
+        path = f"/distribution/{quote(image)}/json"
+        await self._engine.request("GET", path, headers=headers, seconds=self._progress_seconds)
 
     async def load(self, archive: str) -> Sequence[str]:
         """Load an archive and return the names of its images. Raises ArchiveError for a bad archive."""

@@ -168,8 +168,8 @@ def backing_off(machine, name):
     return found["message"] if found.get("reason") == "ImagePullBackOff" else None
 
 
-def create(machine, name, image, **spec):
-    main = {"name": "main", "image": image, "imagePullPolicy": "Always", "command": ["sleep", "1000"]}
+def create(machine, name, image, policy="Always", **spec):
+    main = {"name": "main", "image": image, "imagePullPolicy": policy, "command": ["sleep", "1000"]}
     machine.create(name, main, terminationGracePeriodSeconds=0, **spec)
 
 
@@ -217,4 +217,13 @@ def test_a_private_image_is_pulled_with_the_pods_secret_only(machine, registry):
     create(machine, "known", image, imagePullSecrets=[{"name": "login"}])
     machine.wait(lambda: machine.is_ready("known"))
     assert "no basic auth credentials" in machine.wait(lambda: backing_off(machine, "stranger"))
-    machine.kubectl("delete", "pod/known", "pod/stranger", "secret/login", "--timeout=60s")
+
+    by_digest = f"{image}@{digest(registry.manifests['private'])}"
+    create(machine, "known-by-digest", by_digest, imagePullSecrets=[{"name": "login"}])
+    create(machine, "by-digest", by_digest)
+    create(machine, "from-cache", image, policy="IfNotPresent")
+    machine.wait(lambda: machine.is_ready("known-by-digest"))
+    for name, reason in (("by-digest", "no basic auth credentials"), ("from-cache", "a Secret that this pod lacks")):
+        machine.wait(lambda name=name, reason=reason: reason in waiting(machine, name).get("message", ""))
+    machine.kubectl("delete", "pod", "--all", "--timeout=60s")
+    machine.kubectl("delete", "secret/login")

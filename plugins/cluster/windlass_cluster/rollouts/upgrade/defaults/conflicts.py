@@ -9,9 +9,11 @@ from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts.upgrade.defaults import (
+    claim_writers,
     connections,
     ingress_backends,
     isolation,
+    pod_specs,
     runtime_handlers,
     servers,
     source_ranges,
@@ -19,9 +21,11 @@ from windlass_cluster.rollouts.upgrade.defaults import (
 from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
+    claim_writers.find,
     connections.find,
     ingress_backends.find,
     isolation.find,
+    pod_specs.find,
     runtime_handlers.find,
     servers.find,
     source_ranges.find,

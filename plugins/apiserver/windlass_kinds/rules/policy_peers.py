@@ -9,6 +9,8 @@ import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apimachinery.types import ObjView
 
 POLICY_LABEL = "networking.windlass.dev/policy-uid"
@@ -64,3 +66,11 @@ def all_pod_peers(policy: ObjView) -> Iterator[PodPeer]:
         if direction.capitalize() in (spec.get("policyTypes") or ()):
             for rule in spec.get(direction) or ():
                 yield from pod_peers(rule, direction)
+
+
+def closes_node(policy: ObjView) -> bool:
+    """Return whether an egress policy is meant to leave no way out, so that it also applies to a pod's own node.
+
+    That is one without rules, or Compose's for `internal` networks.
+    """
+    return not policy["spec"].get("egress") or COMPOSE_PROJECT_LABEL in labels_of(policy)

@@ -4,13 +4,24 @@ from collections.abc import Sequence
 from ipaddress import ip_address, ip_network
 
 from windlass import Obj, ObjView
-from windlass.apis.resources import NAMESPACES, NETWORKPOLICIES
+from windlass.apis.resources import NAMESPACES, NETWORKPOLICIES, SERVICES
 from windlass.objects import from_label_selector, labels_of
+from windlass_diagnosis.owners import pods_of
 from windlass_diagnosis.ports import named_ports
 from windlass_diagnosis.reader import ClusterReader
 from windlass_kinds.objects.access import DnsPeer, is_default_policy
+from windlass_kinds.objects.egress import EgressLimit, closes_node
 
 PEERS = {"ingress": "from", "egress": "to"}
+DNS_PORT = 53
+LIFT_LIMIT = "To allow it, repeat the drill's `windlass volumes restore-cluster` with `--allow-egress`."
+
+
+async def egress_limit(cluster: ClusterReader) -> EgressLimit | None:
+    """Return the cluster's limit, or None if it has none or the caller may not read it."""
+    with cluster.optional():
+        return EgressLimit.of(await cluster.get(NAMESPACES, EgressLimit.NAMESPACE))
+    return None
 
 
 async def isolating(direction: str, pod: ObjView, cluster: ClusterReader) -> list[Obj]:
@@ -24,6 +35,12 @@ async def isolating(direction: str, pod: ObjView, cluster: ClusterReader) -> lis
         and _selects(policy["spec"].get("podSelector"), pod)
     ]
     return [policy for policy in found if not is_default_policy(policy)] or found
+
+
+async def is_confined(pod: ObjView, cluster: ClusterReader) -> bool:
+    """Return whether a pod's egress policies also close its own node. Raises UnreadableError."""
+    policies = await isolating("egress", pod, cluster)
+    return bool(policies) and all(map(closes_node, policies))
 
 
 async def blocking(
@@ -43,7 +60,30 @@ async def blocking(
     return [policy["metadata"]["name"] for policy in policies]
 
 
-async def blocking_node_dns(pod: ObjView, service: ObjView, cluster: ClusterReader) -> list[str]:
+async def blocking_dns(pod: ObjView, cluster: ClusterReader) -> list[str]:
+    """Return the names of a pod's policies if they are known to block its DNS queries."""
+    spec = pod["spec"]
+    servers = (spec.get("dnsConfig") or {}).get("nameservers") if spec.get("dnsPolicy") == "None" else None
+    with cluster.optional():
+        policies = await isolating("egress", pod, cluster)
+        # This needs no access to kube-system, which a namespace's user lacks.
+        if not any(_may_allow_dns(rule) for rule in rules_of(policies, "egress")):
+            return [policy["metadata"]["name"] for policy in policies]
+        service = None if servers else await cluster.get(SERVICES, "kube-dns", "kube-system")
+        if service:
+            servers = await pods_of(service, cluster)
+        if servers:
+            return await blocking("egress", pod, servers[0], DNS_PORT, cluster, protocol="UDP")
+        if service and spec.get("dnsPolicy") != "Default":
+            return await _blocking_node_dns(pod, service, cluster)
+    return []
+
+
+def _may_allow_dns(rule: ObjView) -> bool:
+    return allows_port(rule, DNS_PORT, {"dns": DNS_PORT}, "UDP")
+
+
+async def _blocking_node_dns(pod: ObjView, service: ObjView, cluster: ClusterReader) -> list[str]:
     """Return the names of a pod's policies if they block its node's DNS server. Raises UnreadableError."""
     policies = await isolating("egress", pod, cluster)
     namespace = await cluster.get(NAMESPACES, service["metadata"]["namespace"]) if policies else None
@@ -51,7 +91,7 @@ async def blocking_node_dns(pod: ObjView, service: ObjView, cluster: ClusterRead
         return []
     # The server's address is not in the API. It is in the node's pod range, so the pod's address represents it.
     dns = DnsPeer(service, namespace, [entry["ip"] for entry in pod["status"].get("podIPs") or ()])
-    if not dns.is_enforced or any(map(dns.is_allowed_by, policies)):
+    if any(map(dns.is_allowed_by, policies)):
         return []
     return [policy["metadata"]["name"] for policy in policies]
 

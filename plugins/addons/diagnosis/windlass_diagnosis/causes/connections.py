@@ -18,7 +18,6 @@ from windlass_kinds.objects.access import service_name_for
 from windlass_kinds.objects.pods import is_sidecar
 
 MAX_TRIED = 5
-DNS_PORT = 53
 PEER_NAMES = "windlass.dev/peer-names"
 
 
@@ -68,6 +67,9 @@ async def _follow(address: Address, error: Error, settings: Settings, known: lis
             return cause
     wanted = await hosts.service_name(address.host, settings)
     if wanted is None:
+        cause = await _limited(address, error, settings)
+        if cause:
+            return cause
         return hosts.outside(address) if error is Error.UNRESOLVED else await _outgoing(address, settings)
     service = await settings.cluster.get(SERVICES, wanted.name, wanted.namespace)
     if service is None:
@@ -126,7 +128,7 @@ async def _by_ip(address: Address, settings: Settings, known: list[Address]) -> 
     for pod in await settings.cluster.find(PODS, settings.namespace):
         if pod["status"].get("podIP") == address.host:
             return await _at_pod(pod, address.port, settings)
-    return await _outgoing(address, settings)
+    return await _limited(address, Error.REFUSED, settings) or await _outgoing(address, settings)
 
 
 async def _no_record(wanted: hosts.ServiceName, service: Obj, settings: Settings) -> Cause | None:
@@ -208,33 +210,35 @@ async def _at_pod(pod: Obj, port: int, settings: Settings, service_title: str = 
 async def _outgoing(address: Address, settings: Settings) -> Cause | None:
     """Find a policy that blocks a connection out of the cluster."""
     host = address.host if address.is_ip else ""
-    if host != settings.pod["status"].get("hostIP"):
-        with settings.cluster.optional():
-            names = await policies.blocking("egress", settings.pod, host, address.port, settings.cluster)
-            if names:
-                because = f'NetworkPolicy {listed(names)} does not let it connect to "{address.host}"'
-                return Cause(because, "Add an `egress` rule with an `ipBlock` for that address.")
+    with settings.cluster.optional():
+        is_own_node = host == settings.pod["status"].get("hostIP")
+        if is_own_node and not await policies.is_confined(settings.pod, settings.cluster):
+            return None
+        names = await policies.blocking("egress", settings.pod, host, address.port, settings.cluster)
+        if names:
+            because = f'NetworkPolicy {listed(names)} does not let it connect to "{address.host}"'
+            return Cause(because, "Add an `egress` rule with an `ipBlock` for that address.")
     return None
 
 
 async def _dns_blocked(settings: Settings) -> Cause | None:
     """Find a policy that blocks DNS."""
-    spec = settings.pod["spec"]
-    cluster = settings.cluster
-    servers = (spec.get("dnsConfig") or {}).get("nameservers") if spec.get("dnsPolicy") == "None" else None
-    with cluster.optional():
-        service = None if servers else await cluster.get(SERVICES, "kube-dns", "kube-system")
-        names: list[str] = []
-        if service:
-            servers = await pods_of(service, cluster)
-        if servers:
-            names = await policies.blocking("egress", settings.pod, servers[0], DNS_PORT, cluster, protocol="UDP")
-        elif service and spec.get("dnsPolicy") != "Default":
-            names = await policies.blocking_node_dns(settings.pod, service, cluster)
-        if names:
-            fix = "Add an `egress` rule for port 53, with both UDP and TCP."
-            return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", fix)
-    return None
+    names = await policies.blocking_dns(settings.pod, settings.cluster)
+    if not names:
+        return None
+    fix = "Add an `egress` rule for port 53, with both UDP and TCP."
+    return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", fix)
+
+
+async def _limited(address: Address, error: Error, settings: Settings) -> Cause | None:
+    """Find the limit of a drill, for a host outside the cluster. With allowed ranges, names resolve."""
+    limit = await policies.egress_limit(settings.cluster)
+    if limit is None or (address.is_ip and limit.allows(address.host)):
+        return None
+    if limit.ranges and error is Error.UNRESOLVED:
+        return None
+    because = f'it needs "{address.host}", but egress is blocked, as in a drill: {limit.describe()}'
+    return Cause(because, policies.LIFT_LIMIT, is_guess=bool(limit.ranges) and not address.is_ip)
 
 
 def _is_ready(pod: Obj) -> bool:

@@ -21,6 +21,7 @@ from windlass.apis.resources import (
 from windlass_diagnosis.checks import (
     claims,
     deleted,
+    egress,
     ingresses,
     jobs,
     nodes,
@@ -39,7 +40,9 @@ BUILT_IN = (
     Check("authority", NAMESPACES, certificates.examine_authority),
     Check("cluster backups", NAMESPACES, backups.examine),
     *(Check("gates", resource, workloads.examine_gate) for resource in (DEPLOYMENTS, DAEMONSETS, JOBS)),
+    Check("egress", NAMESPACES, egress.examine_namespace),
     Check("pods", PODS, pods.examine),
+    Check("egress", PODS, egress.examine_pod),
     *(Check("workloads", resource, workloads.examine) for resource in WORKLOADS.values()),
     *(
         Check("replacements", resource, replacements.examine)

@@ -134,22 +134,40 @@ def test_other_causes(crash, log, options, expected):
     assert expected in crash(log, **options).cause
 
 
-def test_a_policy_blocks_dns_only_if_the_server_is_not_the_node(crash):
-    log, deny = "dial tcp: lookup db on 10.96.0.10:53: i/o timeout", policy("deny", "web", "egress")
-    assert "because" not in crash(log, deny).cause
-    kube_dns = service("kube-dns") | {"metadata": {"name": "kube-dns", "namespace": "kube-system"}}
+KUBE_DNS = service("kube-dns") | {"metadata": {"name": "kube-dns", "namespace": "kube-system"}}
+TO_PODS = {"to": [{"podSelector": {}}]}
+
+
+def system(**annotations):
+    metadata = {"name": "kube-system", "namespace": "", "annotations": annotations}
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}
+
+
+def test_a_policy_blocks_the_dns_of_pods(crash):
+    log, deny = "dial tcp: lookup db on 10.96.0.10:53: i/o timeout", policy("deny", "web", "egress", TO_PODS)
     server = core("Pod", "coredns", {"namespace": "kube-system", "labels": {"app": "kube-dns"}}, spec={}, status={})
-    assert "NetworkPolicy deny blocks its DNS queries" in crash(log, deny, kube_dns, server).cause
+    assert "NetworkPolicy deny blocks its DNS queries" in crash(log, deny, KUBE_DNS, server).cause
 
 
-@pytest.mark.parametrize("value", ["true", "false"])
-def test_a_policy_blocks_the_nodes_dns_if_the_cluster_enforces_that(crash, value):
+@pytest.mark.parametrize(("rules", "is_blocked"), [([], True), ([TO_PODS], True), ([{}], False)])
+def test_a_policy_blocks_the_nodes_dns(crash, rules, is_blocked):
     log = "dial tcp: lookup db on 10.244.0.1:53: read: connection refused"
-    metadata = {"namespace": "kube-system", "annotations": {"windlass.dev/enforce-policies": value}}
-    kube_dns = core("Service", "kube-dns", metadata, spec={})
-    system = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "namespace": ""}}
-    cause = crash(log, policy("deny", "web", "egress"), kube_dns, system).cause
-    assert ("NetworkPolicy deny blocks its DNS queries" in cause) is (value == "true")
+    cause = crash(log, policy("deny", "web", "egress", *rules), KUBE_DNS | {"spec": {}}, system()).cause
+    assert ("NetworkPolicy deny blocks its DNS queries" in cause) is is_blocked
+
+
+@pytest.mark.parametrize(
+    ("log", "allowed", "is_blocked"),
+    [
+        ("dial tcp 198.51.100.7:25: connect: connection refused", "none", True),
+        ("dial tcp 198.51.100.7:25: connect: connection refused", "198.51.100.0/24", False),
+        ("dial tcp: lookup smtp.example.com: no such host", "none", True),
+        ("dial tcp: lookup smtp.example.com: no such host", "198.51.100.0/24", False),
+    ],
+)
+def test_a_drill_blocks_an_outside_host(crash, log, allowed, is_blocked):
+    cause = crash(log, system(**{"windlass.dev/allowed-egress": allowed})).cause
+    assert ("egress is blocked" in cause) is is_blocked
 
 
 def test_an_error_above_a_stack_trace_is_found_and_shown(crash):

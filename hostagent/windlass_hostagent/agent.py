@@ -74,8 +74,11 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.own_runtime import as_monitored, default_runtime, monitored
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
+from windlass_hostagent.policies.confined_clients import ConfinedClients
 from windlass_hostagent.policies.dns import DnsRules
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
+from windlass_hostagent.policies.limit import EgressLimiter, LimitSources, LimitTable
+from windlass_hostagent.policies.limit_rules import LimitPlan, node_places
 from windlass_hostagent.presence.keeper import PresenceKeeper
 from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.hollow import HollowProvisioner
@@ -217,6 +220,7 @@ class HostAgent:
         self._nodes: Informer | None = None
         self._node_addresses: Sequence[str] = ()
         self._dns_addresses: Sequence[str] = ()
+        self._confined = ConfinedClients(None if runtime_name == SIMULATED else settings.data_dir / STATE_DIR)
         self._proxier: ServiceProxier | None = None
         extensions: list[Extension[Any]] = [*self.context.devices.brokers.extensions, *settings.workers]
         self._reporting = [extension.guarded(DegradationReporting) for extension in extensions]
@@ -375,6 +379,7 @@ class HostAgent:
             node = self.registered = await self._join_network(group, node, reporter)
             self._start_proxy(group, node, informer, lease)
             self._start_policies(group, informer)
+            self._start_egress_limit(group, node, informer, listener.getsockname()[1] if listener else 0)
             await self._start_dns(group, node)
             self.maintenance.start(group)
             self._start_cpu_weights(group, informer)
@@ -585,11 +590,28 @@ class HostAgent:
         dns = None
         addresses = self._dns_addresses
         if addresses and self.context.services is not None:
-            dns = DnsRules(driver, addresses, self.context.services, self._follow_namespaces(group), self._recorder)
+            services = self.context.services
+            namespaces = self._follow_namespaces(group)
+            dns = DnsRules(driver, addresses, services, namespaces, self._recorder, confined=self._confined)
         enforcer = self.context.policies = PolicyEnforcer(
             driver, PolicySources(policies, slices, pods), self._clock, self.context.degraded, dns
         )
         group.create_task(enforcer.run(), name="policy-enforcer")
+
+    def _start_egress_limit(self, group: asyncio.TaskGroup, node: Obj, pods: Informer, port: int) -> None:
+        """Keep this node's pods inside the cluster if it has a limit on egress, as a drill does."""
+        context = self.context
+        if context.runtime_name == SIMULATED:
+            return
+        plan = LimitPlan(
+            own_pods=pod_cidrs(node),
+            all_pods=self.settings.cluster_cidrs,
+            services=self.settings.service_cidrs,
+            places=node_places(self._dns_addresses, context.host_ips, port),
+        )
+        sources = LimitSources(self._follow_namespaces(group), context.endpoint_slices, pods)
+        context.egress = EgressLimiter(LimitTable(self.settings.data_dir), plan, sources, self._confined, self._clock)
+        group.create_task(context.egress.run(context.degraded), name="egress-limit")
 
     async def _start_dns(self, group: asyncio.TaskGroup, node: Obj) -> None:
         """Start the DNS driver and wait for its first attempt.
@@ -619,6 +641,7 @@ class HostAgent:
         namespaces = self._follow_namespaces(group)
         view = InformerView(context.services, context.endpoint_slices, namespaces, context.attached)
         view.neighbours = context.neighbours
+        view.confined = self._confined
         group.create_task(dns.run(config, view, self._clock), name="dns")
         await wait_event(dns.tried, self._clock, START_SECONDS)
         dns.report_if_silent()

@@ -35,6 +35,7 @@ from windlass_hostagent.pods.volumes import kubelet_paths
 from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers, RuntimeNode
+from windlass_hostagent.policies.limit import LimitTable
 from windlass_hostlib.leftovers import UNREMOVED
 from windlass_kinds.rules.claimed_volumes import source_of
 
@@ -198,6 +199,8 @@ async def clean_up(
     for driver in rules:
         with _collecting_errors(problems, "rules"):
             await driver.teardown()
+    with _collecting_errors(problems, "rules"):
+        await asyncio.to_thread(LimitTable(data_dir).remove)
     if network is not None:
         with _collecting_errors(problems, "network"):
             await _remove_network(network, config)

@@ -7,6 +7,7 @@ from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 
 UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
+LOOPBACK_ONLY = "windlass.dev/loopback-only"
 POD_LEVEL = ""
 """Takes the place of a container's name or ID for the resources of the whole pod."""
 TERMINAL_PHASES = ("Succeeded", "Failed")
@@ -17,6 +18,11 @@ SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
 def is_terminal(pod: ObjView) -> bool:
     """Return whether a pod's phase is Succeeded or Failed."""
     return (pod.get("status") or {}).get("phase") in TERMINAL_PHASES
+
+
+def is_loopback_only(pod: ObjView) -> bool:
+    """Return whether a pod asks for no interface but loopback. It then has no address."""
+    return annotations_of(pod).get(LOOPBACK_ONLY) == "true"
 
 
 def restart_policy(pod: ObjView) -> str:

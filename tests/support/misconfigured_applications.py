@@ -10,6 +10,8 @@ from tests.support.workloads import core, service
 WORKS = f"echo works; {RUN}"
 SERVE = "echo ok > /tmp/index.html; httpd -p {} -h /tmp"
 SECRET_HOST, PASSWORD = "vault-of-ours", "hunter2"
+TO_DNS = {"ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]}
+TO_DATABASE_PODS = {"ports": [{"port": 8080}]}
 
 
 class Mistake(NamedTuple):
@@ -125,8 +127,10 @@ def shared():
         *database("postgres"),
         *database("guarded", 6000),
         policy("guard", "guarded", "ingress", {"from": [{"podSelector": {"matchLabels": {"app": "trusted"}}}]}),
-        policy("no-egress", "locked-in", "egress"),
-        policy("egress", "locked-in-fixed", "egress", {"ports": [{"port": 8080}]}),
+        policy("no-egress", "locked-in", "egress", TO_DNS),
+        policy("egress", "locked-in-fixed", "egress", TO_DNS, TO_DATABASE_PODS),
+        policy("no-dns", "nameless", "egress", TO_DATABASE_PODS),
+        policy("dns", "nameless-fixed", "egress", TO_DNS, TO_DATABASE_PODS),
         pod("cache", SERVE.format(8080)),
         service("cache", ports=[{"port": 6379, "targetPort": 8080}], app="cash"),
     ]
@@ -235,6 +239,7 @@ NETWORK = [
     mistake("no-endpoints", 'Service "cache" has no pod', "`selector`", fetch("cache:6379"),
             also=[service("cache", ports=[{"port": 6379, "targetPort": 8080}])]),
     mistake("locked-in", "NetworkPolicy no-egress does not let it connect", "port 8080", fetch("postgres:5432")),
+    mistake("nameless", "NetworkPolicy no-dns blocks its DNS queries", "port 53", fetch("postgres:5432")),
     mistake("locked-out", "NetworkPolicy guard does not let the pods", "`ingress` rule", fetch("guarded:6000"),
             also=[policy("welcome", "guarded", "ingress", {"from": [{"podSelector": {"matchLabels": {"app": "locked-out-fixed"}}}]})]),
     mistake("same-port", "container proxy in the same pod also uses port 8080", "another port",

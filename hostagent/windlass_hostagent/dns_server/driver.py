@@ -4,7 +4,7 @@ import asyncio
 import ipaddress
 import json
 import socket
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
 from functools import partial
@@ -36,13 +36,13 @@ def networks(cidrs: Sequence[str]) -> list[Network]:
     return [ipaddress.ip_network(cidr, strict=False) for cidr in dict.fromkeys(cidrs)]
 
 
-def build_server(config: NodeDnsConfig, view: ServiceView) -> DnsServer:
+def build_server(config: NodeDnsConfig, view: ServiceView, confined: Container[str] = ()) -> DnsServer:
     """Return the server of a node."""
     pods = networks(config.pod_cidrs)
     zone = Zone(config.domain, pods, networks(config.service_cidrs), tuple(config.addresses))
     forwarder = Forwarder(partial(HostDns(config.resolv_conf).upstreams, config.addresses), SystemClock())
     resolver = Resolver(view, zone, forwards_all_ports=config.forwards_all_ports)
-    return DnsServer(resolver, forwarder, [*pods, *networks(config.addresses)])
+    return DnsServer(resolver, forwarder, [*pods, *networks(config.addresses)], confined)
 
 
 def stop_standby(state_dir: Path) -> None:
@@ -59,7 +59,7 @@ class BuiltinDns:
 
     async def serve(self, config: NodeDnsConfig, view: ServiceView, ready: Callable[[Sequence[str]], None]) -> None:
         """See `DnsDriver.serve`."""
-        server = build_server(config, view)
+        server = build_server(config, view, view.confined if isinstance(view, InformerView) else ())
         view.on_change(server.forget)
         inherited: Sequence[socket.socket] = ()
         standby = None

@@ -5,7 +5,7 @@ Responses for cluster names are cached.
 
 import ipaddress
 import random
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Any
 
 from dnslib import QTYPE, DNSError, DNSLabelError, DNSRecord
@@ -47,9 +47,15 @@ DROPPED = Counter("windlass_dns_dropped", "DNS messages dropped without a respon
 
 
 class DnsServer:
-    """Responds to queries. `allowed` are the permitted client ranges: the cluster's pods and this node."""
+    """Responds to queries. `allowed` are the permitted client ranges: the cluster's pods and this node.
 
-    def __init__(self, resolver: Resolver, forwarder: Forwarder, allowed: Sequence[Network]) -> None:
+    A query of a `confined` client is refused if it needs an upstream resolver.
+    """
+
+    def __init__(
+        self, resolver: Resolver, forwarder: Forwarder, allowed: Sequence[Network], confined: Container[str] = ()
+    ) -> None:
+        self._confined = confined
         self._resolver = resolver
         self._forwarder = forwarder
         self._allowed = tuple(allowed)
@@ -102,12 +108,15 @@ class DnsServer:
         scope = self._resolver.scope_of(source)
         answer = self._resolver.resolve(question.labels, question.type, scope)
         transport = "tcp" if tcp else "udp"
-        QUERIES.labels("upstream" if answer is None else transport).inc()
+        may_forward = source not in self._confined
+        QUERIES.labels("upstream" if answer is None and may_forward else transport).inc()
         try:
             if answer is None:
-                reply = await self._forwarder.query(data, tcp=tcp)
+                reply = await self._forwarder.query(data, tcp=tcp) if may_forward else pack(question, REFUSED)
+            elif answer.chase:
+                reply = await self._follow(question, answer, scope, may_forward=may_forward)
             else:
-                reply = await self._follow(question, answer, scope) if answer.chase else self._pack(question, answer)
+                reply = self._pack(question, answer)
         except UpstreamError as error:
             return pack(question, SERVFAIL if error.configured else REFUSED)
         return fit(question, reply, tcp=tcp)
@@ -141,7 +150,7 @@ class DnsServer:
             authoritative=answer.code in (NOERROR, NXDOMAIN),
         )
 
-    async def _follow(self, question: Question, answer: Answer, scope: Scope | None) -> bytes:
+    async def _follow(self, question: Question, answer: Answer, scope: Scope | None, *, may_forward: bool) -> bytes:
         """Follow a CNAME chain to its addresses, inside and outside the cluster."""
         chain = list(answer.records)
         seen = {question.labels}
@@ -151,6 +160,8 @@ class DnsServer:
                 return pack(question, SERVFAIL)
             seen.add(target)
             found = self._resolver.resolve(target, question.type, scope)
+            if found is None and not may_forward:
+                return pack(question, REFUSED)
             if found is None:
                 return self._pack_chain(question, chain, *await self._query_addresses(target, question.type))
             chain += found.records

@@ -17,6 +17,7 @@ from windlass.serving.handover import Keeper
 from windlass_hostagent.dns_server.driver import build_server
 from windlass_hostagent.dns_server.journal import SavedView
 from windlass_hostagent.dns_server.listener import Listener
+from windlass_hostagent.policies.confined_clients import ConfinedClients
 
 log = get_logger(__name__)
 
@@ -26,7 +27,8 @@ async def serve(keeper: Keeper) -> None:
     journal, encoded = keeper.arguments
     settings = json.loads(encoded)
     config = NodeDnsConfig(**{**settings, "resolv_conf": Path(settings["resolv_conf"])})
-    listener = Listener(build_server(config, SavedView(Path(journal))), config.addresses, port=config.port)
+    server = build_server(config, SavedView(Path(journal)), ConfinedClients(Path(journal).parent))
+    listener = Listener(server, config.addresses, port=config.port)
 
     async def respond() -> None:
         async with asyncio.TaskGroup() as group:

@@ -3,7 +3,7 @@
 While the API server is unreachable, the resolver responds from the last cached state.
 """
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
 from windlass import ObjView
@@ -69,6 +69,7 @@ class InformerView:
     ) -> None:
         self.attached: AttachedPods = {} if attached is None else attached
         self.neighbours: Neighbours = {}
+        self.confined: Container[str] = ()
         self._changed: Callable[[Iterable[ServiceKey]], None] = lambda _keys: None
         self._services = services
         self._slices = slices

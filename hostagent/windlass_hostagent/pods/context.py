@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from windlass.client import Client, EventRecorder, Informer
     from windlass_hostagent.pods.volumes.manager import VolumeManager
     from windlass_hostagent.policies.enforcer import PolicyEnforcer
+    from windlass_hostagent.policies.limit import EgressLimiter
 
 
 def is_newer(new: Obj, old: Obj) -> bool:
@@ -148,6 +149,7 @@ class AgentContext:
 
     `node` is the last known Node, or None before registration. `services` and `endpoint_slices` cover all namespaces.
     `policies` applies NetworkPolicies to new pods, and is None if they are not enforced.
+    `egress` applies the cluster's limit on egress to them, and is None on a simulated node.
     `attached` has the namespace and the label keys of the pod that last had each address, for the cluster DNS.
     `neighbours` has the names and addresses of the Docker containers that the pod with each address reaches.
     """
@@ -174,6 +176,7 @@ class AgentContext:
     services: "Informer | None" = None
     endpoint_slices: "Informer | None" = None
     policies: "PolicyEnforcer | None" = None
+    egress: "EgressLimiter | None" = None
     node_network: NetworkState | None = None
     host_access: AddressAdmission | None = None
     degraded: Degradations = field(default_factory=Degradations)

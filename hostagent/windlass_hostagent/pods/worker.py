@@ -543,7 +543,7 @@ class PodWorker:
 
     async def _attach(self, current: SandboxStatus) -> None:
         self._context.on_sandbox(current.id, self._uid)
-        ips = self._observer.ips[current.id] = await network.attach(self._context, self.pod, current)
+        ips = self._observer.ips[current.id] = await network.connect(self._context, self.pod, current)
         fail_point("agent.after_attach_network")
         self._context.starts.note_progress(self.pod)
         self._observed = self._observed._replace(ips=ips)

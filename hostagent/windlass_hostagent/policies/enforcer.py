@@ -85,6 +85,8 @@ class PolicyEnforcer:
         """The driver's state. It is None during a change, and after a failure until the next `sync`."""
         self._has_begun = False
         self._has_tried_setup = False
+        self.is_informed = asyncio.Event()
+        """Set once `admit` can tell which policies select a pod."""
         self._dirty: set[PolicyKey] = set()
         self._wake = asyncio.Event()
         self._check_at = 0.0
@@ -130,8 +132,8 @@ class PolicyEnforcer:
     async def admit(self, pod: Mapping[str, Any], addresses: Sequence[str]) -> None:
         """Add a pod that was just attached, and return once its policies are applied. Raises NetworkDriverError.
 
-        It does not wait before the first `sync`, which covers all pods. So static pods start without an API server.
-        But a pod that a policy selects does not start while the driver's `setup` fails or hangs.
+        It does not wait for `is_informed`, so that static pods start without an API server. Other pods must wait first.
+        A pod that a policy selects does not start while the driver's `setup` fails or hangs.
         """
         if self._sources.policies.lacks_objects:
             raise NetworkDriverError(HIDDEN)
@@ -156,7 +158,9 @@ class PolicyEnforcer:
         await self._sources.policies.wait_settled()
         if self._sources.policies.lacks_objects:
             self._degraded.report(Degradation(DegradedCondition.NETWORK, FAILING, f"{HIDDEN}."))
+            self.is_informed.set()
             await self._sources.policies.wait_synced()
+            self.is_informed.clear()
         await self._sources.slices.wait_settled()  # without them, a policy allows fewer peers
         await self._sources.pods.wait_synced()
         if self._dns is not None:
@@ -186,6 +190,7 @@ class PolicyEnforcer:
         """Set the driver up, and give it all policies. New pods wait for both."""
         async with self._lock:
             self._has_tried_setup = True
+            self.is_informed.set()
             await self._driver.setup()
             self._dirty.clear()
             self._applied = None
@@ -193,7 +198,7 @@ class PolicyEnforcer:
             states = self._states(map(namespaced_name, self._sources.policies.list()), {})
             wanted = {key: state for key, state in states.items() if state is not None}
             await self._driver.sync(wanted)
-            self._applied = wanted
+            self._record(wanted)
             self._is_report_due = True
             self._failures = 0
             self._degraded.clear(FAILING)
@@ -240,7 +245,12 @@ class PolicyEnforcer:
             self._applied = None
             await self._driver.apply(changes)
             merged: dict[PolicyKey, PolicyState | None] = {**applied, **changes}
-            self._applied = {key: state for key, state in merged.items() if state is not None}
+            self._record({key: state for key, state in merged.items() if state is not None})
+
+    def _record(self, applied: dict[PolicyKey, PolicyState]) -> None:
+        self._applied = applied
+        if self._dns is not None:
+            self._dns.confine(applied)
 
     def _state(self, key: PolicyKey) -> PolicyState | None:
         policy = self._sources.policies.get(*key)

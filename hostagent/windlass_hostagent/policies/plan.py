@@ -10,7 +10,7 @@ from windlass.apimachinery.names import canonical_ip
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.plugin.interfaces.policy import LAST_PORT, Place, PolicyRule, PolicyState, PortRange
 from windlass_hostagent.pod_fields import declared_containers
-from windlass_kinds.rules.policy_peers import named_ports, pod_peers
+from windlass_kinds.rules.policy_peers import closes_node, named_ports, pod_peers
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 Slices = Callable[[str], Sequence[ObjView]]
@@ -39,6 +39,7 @@ def plan_policy(policy: ObjView, pods: Iterable[LocalPod], slices: Slices) -> Po
         pods=frozenset(address for local in selected for address in local.addresses),
         ingress=tuple(ingress) if "Ingress" in types else None,
         egress=tuple(egress) if "Egress" in types else None,
+        node_places=frozenset() if "Egress" in types and closes_node(policy) else None,
     )
 
 
@@ -56,14 +57,15 @@ def _rule(rule: ObjView, direction: str, slices: Slices, selected: Sequence[Loca
         places = frozenset(_local_ports(names, selected) if direction == "ingress" else _published_ports(published))
     numbered = [port for port in rule.get("ports") or () if not isinstance(port.get("port"), str)]
     return PolicyRule(
-        peers=frozenset(_addresses(published)) if any(peer.get("ipBlock") is None for peer in others) else None,
+        peers=frozenset(slice_addresses(published)) if any(peer.get("ipBlock") is None for peer in others) else None,
         blocks=blocks_of([peer["ipBlock"] for peer in others if peer.get("ipBlock")]) if others else None,
         ports=tuple(map(_range, numbered)) if rule.get("ports") else None,
         places=places,
     )
 
 
-def _addresses(slices: Iterable[ObjView]) -> Iterable[str]:
+def slice_addresses(slices: Iterable[ObjView]) -> Iterable[str]:
+    """Return the addresses in EndpointSlices."""
     return (
         canonical_ip(address)
         for endpoint_slice in slices
@@ -79,7 +81,7 @@ def _published_ports(slices: Iterable[ObjView]) -> Iterable[Place]:
         for endpoint_slice in slices
         for port in endpoint_slice.get("ports") or ()
         if 0 < (port.get("port") or 0) < 65536
-        for address in _addresses([endpoint_slice])
+        for address in slice_addresses([endpoint_slice])
     )
 
 

@@ -1,9 +1,13 @@
-"""Warns of a NetworkPolicy that would block DNS in Kubernetes, and does not in this cluster."""
+"""Warns of a NetworkPolicy whose egress rules leave out DNS, which is rarely intended."""
 
 from windlass import AdmissionRequest
 from windlass_kinds.objects.access import DnsPeer
 
 POLICIES = "networkpolicies.networking.k8s.io"
+BLOCKED = (
+    "spec.egress: no rule allows cluster DNS, so the pods cannot resolve names. "
+    "To allow it, add a rule for port 53, with both UDP and TCP"
+)
 
 
 class PolicyDnsWarning:
@@ -18,21 +22,21 @@ class PolicyDnsWarning:
         """Do nothing: this plugin only warns."""
 
     def validate(self, request: AdmissionRequest) -> None:
-        """Warn, unless this policy or another one for the same pods allows DNS."""
+        """Warn, unless the policy denies everything, or it or another one for the same pods allows DNS."""
         policy = request.obj
         if policy is None or f"{request.resource}.{request.group}" != POLICIES:
             return
-        if "Egress" not in policy["spec"]["policyTypes"]:
+        if "Egress" not in policy["spec"]["policyTypes"] or not policy["spec"].get("egress"):
             return
         service = request.reader.get("services", "kube-system", "kube-dns")
         namespace = request.reader.get("namespaces", "", "kube-system")
         if service is None or namespace is None or service["spec"].get("selector"):
             return
         dns = DnsPeer(service, namespace)
-        if not dns.needs_warning(policy) or dns.is_allowed_by(policy):
+        if dns.is_allowed_by(policy):
             return
         for other in request.reader.list(POLICIES, request.namespace):
             has_same_pods = other["spec"].get("podSelector", {}) in ({}, policy["spec"].get("podSelector"))
             if other["metadata"]["name"] != request.name and has_same_pods and dns.is_allowed_by(other):
                 return
-        request.warnings.append(f"spec.egress: {dns.NOT_BLOCKED}")
+        request.warnings.append(BLOCKED)

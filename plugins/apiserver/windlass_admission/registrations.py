@@ -3,6 +3,7 @@
 from windlass import DriverRegistration
 from windlass_admission.certificates import CertificateSubjectRestriction
 from windlass_admission.declared_features import NodeDeclaredFeatureValidator
+from windlass_admission.egress_limit import LimitedHostNetwork
 from windlass_admission.ingress_class import DefaultIngressClass
 from windlass_admission.limit_ranger import LimitRanger
 from windlass_admission.namespace_lifecycle import NamespaceLifecycle
@@ -59,7 +60,10 @@ PLUGINS = (
         lambda _: ResourceClaimAdminAccess(),
         "limits admin access to devices to labelled namespaces",
     ),
-    DriverRegistration(PolicyDnsWarning.name, lambda _: PolicyDnsWarning(), "warns if a policy does not block DNS"),
+    DriverRegistration(PolicyDnsWarning.name, lambda _: PolicyDnsWarning(), "warns if egress rules leave out DNS"),
+    DriverRegistration(
+        LimitedHostNetwork.name, lambda _: LimitedHostNetwork(), "keeps a drill's pods off the host's network"
+    ),
     DriverRegistration(TopologyLabels.name, lambda _: TopologyLabels(), "labels pods with their zone and region"),
     DriverRegistration(PodResizeValidator.name, lambda _: PodResizeValidator(), "denies resizes beyond a node's size"),
 )

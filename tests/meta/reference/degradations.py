@@ -10,6 +10,7 @@ MEANINGS = {
     "AddressConflict": "In an encrypted network, a control plane has the same address as this machine or its gateway. "
     "This node's pods cannot reach the API.",
     "DnsNotServed": "Another DNS server has port 53 on the bridge's address, or the DNS driver fails.",
+    "EgressNotLimited": "The node cannot block the egress of a [drill](../reference/backups.md#egress-in-a-drill), so it starts no pod.",
     "HostFirewall": "A firewall may drop the cluster's traffic, and Windlass cannot change it.",
     "InvalidTrustedSource": "An entry of [`windlass.dev/trusted-sources`](#routing-to-pods) is neither an address nor a range.",
     "NftablesUnavailable": "`nft` is missing or unusable. Services use a slower proxy, and NetworkPolicies are not enforced.",

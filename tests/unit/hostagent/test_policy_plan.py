@@ -66,7 +66,8 @@ WEB = local_pod("web", "10.0.0.1")
 )
 def test_a_policy_type_without_rules_denies_all_traffic(types, ingress, egress):
     state = plan([WEB, local_pod("db", "10.0.0.2")], policyTypes=types)
-    assert state == PolicyState(frozenset({"10.0.0.1"}), ingress, egress)
+    on_node = None if egress is None else frozenset()
+    assert state == PolicyState(frozenset({"10.0.0.1"}), ingress, egress, node_places=on_node)
 
 
 def test_a_policy_without_a_selected_address_has_no_state():

@@ -5,14 +5,15 @@ traffic must not be affected. A pod is open in a direction unless a policy isola
 union of their rules. A driver never blocks:
 
 - established connections and their replies;
-- traffic between a pod and its own node (probes, logs), except for `denied_dns`, or from a pod to itself;
+- traffic from a pod's own node (probes, logs), or from a pod to itself;
+- traffic to a pod's own node, except as `denied_dns` and `node_places` demand;
 - the hosts' own traffic.
 
 The agent calls `setup` once, then `sync` with every policy that selects a pod on the node. After that it calls `apply`
 with the changes, and `check` periodically. The rules stay in force while the agent is not running.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol, TypeAlias
 
@@ -58,12 +59,30 @@ class PolicyState:
 
     `denied_dns` are the ports of the node's DNS server that this policy does not allow. A pod cannot reach one that all
     its egress policies deny. A driver that enforces this sets `blocks_dns = True`; otherwise the policy gets an Event.
+
+    `node_places` are the only ports of the node that this policy allows, or None for all. See `confined_pods`.
     """
 
     pods: frozenset[str]
     ingress: Sequence[PolicyRule] | None = None
     egress: Sequence[PolicyRule] | None = None
     denied_dns: frozenset[Place] = frozenset()
+    node_places: frozenset[Place] | None = None
+
+
+def confined_pods(states: Iterable[PolicyState]) -> dict[str, frozenset[Place]]:
+    """Return the pods whose egress policies all have `node_places`, each with the places that any of them allows."""
+    allowed: dict[str, frozenset[Place]] = {}
+    unconfined: set[str] = set()
+    for state in states:
+        if state.egress is None:
+            continue
+        if state.node_places is None:
+            unconfined |= state.pods
+            continue
+        for pod in state.pods:
+            allowed[pod] = allowed.get(pod, frozenset()) | state.node_places
+    return {pod: places for pod, places in allowed.items() if pod not in unconfined}
 
 
 class PolicyDriver(Protocol):

@@ -6,7 +6,7 @@ from functools import partial
 
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_sidecar
-from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
+from windlass_hostagent.pod_fields import declared_containers, is_loopback_only, is_terminal, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
 from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, pending_init
 from windlass_hostagent.pods.status import conditions
@@ -65,7 +65,7 @@ def build_status(
     elif phase == "Succeeded" and restart_limits(pod) and not (cause or _was_stopped(pod, observed)):
         status["reason"] = COMPLETED
     incomplete = _incomplete(pod, observed, init, apps)
-    is_networked = ending is None and observed.sandbox is not None and bool(observed.ips)
+    is_networked = ending is None and observed.sandbox is not None and (bool(observed.ips) or is_loopback_only(pod))
     built = [
         *(() if ending else observed.resize_conditions),
         *(dict(condition) for condition in (cause.conditions if cause else ())),

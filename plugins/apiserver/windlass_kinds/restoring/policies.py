@@ -2,14 +2,13 @@
 
 from collections.abc import Iterator
 
-from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import ObjView
 from windlass.apis import resources
 from windlass.plugin.interfaces.restore import Restore
-from windlass_kinds.core.v1.services import node_dns
-from windlass_kinds.rules.policy_dns import ENFORCE
+from windlass_kinds.rules.egress_limit import EgressLimit
 
 SEE = "(see --allow-revoked-access)"
 POLICIES_AND_BINDINGS = (
@@ -33,26 +32,6 @@ def keep_network_policies(restore: Restore) -> None:
     names = restore.keep_existing(resource, _is_independent)
     names += restore.keep_revoked(resource, may_allow_more)
     restore.note(f"leave NetworkPolicies as they are now {SEE}", sorted(names))
-    dns_service = restore.present.get(resources.SERVICES, node_dns.NAME, node_dns.NAMESPACE)
-    _keep_dns_enforced(restore, dns_service or {"metadata": {}})
-
-
-def _keep_dns_enforced(restore: Restore, current: ObjView) -> None:
-    """Keep the annotation that applies egress policies to cluster DNS, and warn if the backup brings it back."""
-    restored = restore.objects.get(resources.SERVICES, node_dns.NAME, node_dns.NAMESPACE)
-    is_enforced = annotations_of(current).get(ENFORCE) == "true"
-    was_enforced = restored is not None and annotations_of(restored).get(ENFORCE) == "true"
-    if is_enforced == was_enforced:
-        return
-    command = f"kubectl annotate --overwrite -n {node_dns.NAMESPACE} service {node_dns.NAME} {ENFORCE}"
-    if was_enforced:
-        restore.warnings.append(f"egress policies apply to cluster DNS again; to undo that, run: {command}=false")
-    elif restored is None:
-        # The present Service cannot be kept, because its address may belong to another one in the backup.
-        restore.warnings.append(f"egress policies no longer apply to cluster DNS; afterwards, run: {command}=true")
-    else:
-        restored["metadata"]["annotations"] = {**annotations_of(restored), ENFORCE: "true"}
-        restore.note(f"keep applying egress policies to cluster DNS {SEE}", [restore.name_of(restored)])
 
 
 def _is_independent(policy: ObjView) -> bool:
@@ -89,10 +68,12 @@ def _undone(restore: Restore, resource: Resource, field: str) -> Iterator[str]:
 
 
 def silence_webhooks(restore: Restore) -> None:
-    """Remove the webhooks outside the cluster that declare side effects."""
+    """Remove the webhooks outside the cluster: all if egress is limited, otherwise those that declare side effects."""
+    is_limited = EgressLimit.of(restore.objects.get(resources.NAMESPACES, EgressLimit.NAMESPACE)) is not None
     for resource in WEBHOOKS:
         for configuration in restore.objects.of(resource):
             hooks = configuration.get("webhooks") or []
-            outward = [hook for hook in hooks if hook["clientConfig"].get("url") and hook["sideEffects"] != "None"]
+            outside = [hook for hook in hooks if hook["clientConfig"].get("url")]
+            outward = [hook for hook in outside if is_limited or hook["sideEffects"] != "None"]
             configuration["webhooks"] = [hook for hook in hooks if hook not in outward]
             restore.note("turn off admission webhooks", (hook["name"] for hook in outward))

@@ -1,21 +1,17 @@
 """Decides whether a NetworkPolicy allows queries to cluster DNS. Pure.
 
 Policies that were written for Kubernetes allow DNS by selecting CoreDNS's pods. Here the server is part of each node,
-so it counts as such a pod. Earlier releases never blocked it, and stored policies rely on that. So policies apply to it
-only if the Service `kube-dns` has an annotation, which nodes, API servers and clients can all read.
+so it counts as such a pod.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
-from typing import ClassVar
 
-from windlass.apimachinery.meta import annotations_of, labels_of
-from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
+from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import ObjView
 
-ENFORCE = "windlass.dev/enforce-policies"
 PORT = 53
 PORT_NAMES = {"UDP": "dns", "TCP": "dns-tcp"}
 POD_LABELS = {"k8s-app": "kube-dns"}
@@ -28,21 +24,6 @@ class DnsPeer:
     service: ObjView
     namespace: ObjView
     addresses: Sequence[str] = ()
-
-    NOT_BLOCKED: ClassVar[str] = (
-        "no egress rule allows DNS, but unlike in Kubernetes, the pods can still query cluster DNS. To block such "
-        f"queries in the whole cluster, run: kubectl annotate -n kube-system service kube-dns {ENFORCE}=true"
-    )
-
-    @property
-    def is_enforced(self) -> bool:
-        """Whether egress policies apply to cluster DNS."""
-        return annotations_of(self.service).get(ENFORCE) == "true"
-
-    def needs_warning(self, policy: ObjView) -> bool:
-        """Return whether to warn if a policy does not block DNS: a user wrote it, and the annotation is undecided."""
-        is_decided = annotations_of(self.service).get(ENFORCE) in ("true", "false")
-        return not is_decided and COMPOSE_PROJECT_LABEL not in labels_of(policy)
 
     def is_allowed_by(self, policy: ObjView, protocol: str = "UDP") -> bool:
         """Return whether one of a policy's egress rules allows queries."""

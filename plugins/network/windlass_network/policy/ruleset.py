@@ -5,21 +5,35 @@ up in a map, which leads to a *gate*: one chain for all pods that the same polic
 of those policies, and drops what none accepts. Peers are members of named sets. So pod changes only update elements,
 and rules are written only when a policy changes. A packet costs two lookups and the rules of its own pods' policies.
 
-Queries to the node's DNS server are not forwarded, so a third base chain looks them up in a set of denied ones.
+Packets for the node itself are not forwarded, so a third base chain has the few cases in which they are denied.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
-from windlass.plugin.interfaces.policy import LAST_PORT, Place, PolicyKey, PolicyRule, PolicyState, PortRange
+from windlass.plugin.interfaces.policy import (
+    LAST_PORT,
+    Place,
+    PolicyKey,
+    PolicyRule,
+    PolicyState,
+    PortRange,
+    confined_pods,
+)
 from windlass_network.host_routes import NFT_FAMILIES
 from windlass_network.nftables.syntax import short_name
 from windlass_network.services.frontends import family_of
 
 FAMILIES = (4, 6)
 ADDRESS = {4: "ipv4_addr", 6: "ipv6_addr"}
-DNS_KEY = {family: f"{kind} . {kind} . inet_proto . inet_service" for family, kind in ADDRESS.items()}
+NODE_SETS = {
+    "dns": "{address} . {address} . inet_proto . inet_service",
+    "nodns": "{address} . inet_proto . inet_service",
+    "confined": "{address}",
+    "open": "{address} . {address} . inet_proto . inet_service",
+}
+"""The types of the input chain's sets: denied queries, their pods and ports, confined pods, and what those reach."""
 DIRECTIONS = {"ingress": "daddr", "egress": "saddr"}
 """The address field of a packet that identifies the policy's pod."""
 NEIGHBOURS = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } accept"
@@ -139,16 +153,39 @@ def render_gates(policies: Mapping[PolicyKey, PolicyState]) -> Content:
     for family in FAMILIES:
         pods = {pod for state in policies.values() for pod in state.pods if family_of(pod) == family}
         content.sets[f"self{family}"] = f"{ADDRESS[family]} . {ADDRESS[family]}", frozenset(f"{p} . {p}" for p in pods)
-    denied = _denied_dns(policies.values())
-    for family in FAMILIES:
-        members = frozenset(
-            f"{pod} . {place.address} . {place.protocol.lower()} . {place.port}"
-            for pod, places in denied.items()
-            for place in places
-            if family_of(pod) == family_of(place.address) == family
-        )
-        content.sets[f"dns{family}"] = DNS_KEY[family], members
+    content.sets |= _node_sets(list(policies.values()))
     return content
+
+
+def _node_sets(states: Sequence[PolicyState]) -> dict[str, tuple[str, frozenset[str]]]:
+    """Return the sets of the input chain."""
+    denied = _denied_dns(states)
+    confined = confined_pods(states)
+    sets = {}
+    for family in FAMILIES:
+        queries = _pairs(denied, family)
+        members = {
+            "dns": [f"{pod} . {place.address} . {_port_key(place)}" for pod, place in queries],
+            "nodns": [f"{pod} . {_port_key(place)}" for pod, place in queries],
+            "confined": [pod for pod in confined if family_of(pod) == family],
+            "open": [f"{pod} . {place.address} . {_port_key(place)}" for pod, place in _pairs(confined, family)],
+        }
+        for name, kind in NODE_SETS.items():
+            sets[f"{name}{family}"] = kind.format(address=ADDRESS[family]), frozenset(members[name])
+    return sets
+
+
+def _pairs(places_by_pod: Mapping[str, Iterable[Place]], family: int) -> list[tuple[str, Place]]:
+    return [
+        (pod, place)
+        for pod, places in places_by_pod.items()
+        for place in places
+        if family_of(pod) == family_of(place.address) == family
+    ]
+
+
+def _port_key(place: Place) -> str:
+    return f"{place.protocol.lower()} . {place.port}"
 
 
 def _denied_dns(states: Iterable[PolicyState]) -> dict[str, frozenset[Place]]:
@@ -161,14 +198,27 @@ def _denied_dns(states: Iterable[PolicyState]) -> dict[str, frozenset[Place]]:
     return denied
 
 
-def _dns_chain(table: str) -> list[str]:
-    """Return the commands for DNS. A query is rejected, because a resolver would wait long for a dropped one."""
-    lines = [f"add chain {table} input-dns {{ type filter hook input priority -20; policy accept; }}"]
+def _input_rules() -> list[str]:
+    """Return the rules for the node's own ports. They reject, because a resolver would wait long after a drop."""
+    rules = ["ct state established,related accept", NEIGHBOURS]
     for family in FAMILIES:
-        key = f"{NFT_FAMILIES[family]} saddr . {NFT_FAMILIES[family]} daddr . meta l4proto . th dport"
-        lines.append(f"add set {table} dns{family} {{ type {DNS_KEY[family]}; }}")
-        lines.append(f"add rule {table} input-dns ct state != established {key} @dns{family} reject")
-    return lines
+        pod = f"{NFT_FAMILIES[family]} saddr"
+        port = "meta l4proto . th dport"
+        connection = f"{pod} . {NFT_FAMILIES[family]} daddr . {port}"
+        rules += [
+            f"{connection} @dns{family} reject",
+            f"{connection} @open{family} accept",
+            f"{pod} @confined{family} reject",
+            # The machine may have a resolver of its own, at another address. It needs an egress rule too.
+            f"{pod} . {port} @nodns{family} {pod} vmap @egress{family}",
+        ]
+    return rules
+
+
+def _input_chain(table: str) -> list[str]:
+    lines = [f"add set {table} {name} {{ type {kind}; }}" for name, (kind, _) in _node_sets(()).items()]
+    lines.append(f"add chain {table} input {{ type filter hook input priority -20; policy accept; }}")
+    return lines + [f"add rule {table} input {rule}" for rule in _input_rules()]
 
 
 def skeleton(table: str) -> list[str]:
@@ -186,13 +236,13 @@ def skeleton(table: str) -> list[str]:
         ]
         hook = f"type filter hook forward priority {position - 20}; policy accept;"
         lines.append(f"add chain {table} forward-{direction} {{ {hook} {'; '.join(rules)}; }}")
-    return lines + _dns_chain(table)
+    return lines + _input_chain(table)
 
 
 def rules_of_skeleton() -> dict[str, int]:
     """Return how many rules each base chain has."""
     forward = {f"forward-{direction}": 2 + 2 * len(FAMILIES) for direction in DIRECTIONS}
-    return {**forward, "input-dns": len(FAMILIES)}
+    return {**forward, "input": len(_input_rules())}
 
 
 def union(contents: Iterable[Content]) -> Content:
@@ -206,8 +256,7 @@ def union(contents: Iterable[Content]) -> Content:
 
 
 EMPTY = Content(
-    sets={f"self{f}": (f"{ADDRESS[f]} . {ADDRESS[f]}", frozenset()) for f in FAMILIES}
-    | {f"dns{f}": (DNS_KEY[f], frozenset()) for f in FAMILIES},
+    sets={f"self{f}": (f"{ADDRESS[f]} . {ADDRESS[f]}", frozenset()) for f in FAMILIES} | _node_sets(()),
     maps={f"{direction}{f}": {} for direction in DIRECTIONS for f in FAMILIES},
 )
 """The content of a new skeleton."""

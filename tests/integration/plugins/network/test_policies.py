@@ -3,12 +3,17 @@
 import asyncio
 import subprocess
 import sys
+from dataclasses import replace
 
 import pytest
 
 from windlass.errors import NetworkDriverError
 from windlass.plugin.interfaces.policy import Place, PolicyRule, PolicyState, PortRange
 from windlass.testing.conformance.policy import AWAY, KEY, LATE, ONE, SOON, TWO, PolicyConformance, closed, taking
+from windlass_hostagent.pods.steps.loopback import leave_only_loopback
+from windlass_hostagent.policies.limit import RECORD, LimitTable
+from windlass_hostagent.policies.limit_rules import LimitPlan
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.driver import NftablesPolicies
 from windlass_network.policy.ruleset import table_of
@@ -160,6 +165,25 @@ class TestNftables(PolicyConformance):
         await policies.apply({("default", "dns"): PolicyState(denying.pods, egress=())})
         assert network.pods[ONE].ask(*query, LATE)
 
+    async def test_another_resolver_of_the_node_needs_an_egress_rule(self, policies, network):
+        denied = frozenset({Place("10.201.7.1", "TCP", 8081)})
+        await policies.sync({KEY: PolicyState(frozenset({ONE}), egress=(), denied_dns=denied)})
+        assert not network.pods[ONE].ask("10.201.8.1", 8081, "TCP", SOON)
+        assert network.pods[ONE].ask("10.201.8.1", 8080, "TCP", LATE)
+        rule = PolicyRule(blocks=("10.201.8.1/32",))
+        await policies.apply({KEY: PolicyState(frozenset({ONE}), egress=(rule,), denied_dns=denied)})
+        assert network.pods[ONE].ask("10.201.8.1", 8081, "TCP", LATE)
+
+    @pytest.mark.parametrize(("pod", "node"), [(ONE, "10.201.7.1"), (ONE6, "fd00:201:7::1")])
+    async def test_a_confined_pod_reaches_only_the_named_ports_of_its_node(self, policies, network, pod, node):
+        places = frozenset({Place(node, "TCP", 8081)})
+        await policies.sync({KEY: PolicyState(frozenset({ONE, ONE6}), egress=(), node_places=places)})
+        network.run(network.pods[ONE], "ip neigh flush all")
+        assert network.pods[ONE].ask(node, 8081, "TCP", LATE)
+        assert not network.pods[ONE].ask(node, 8080, "TCP", SOON)
+        assert network.pods[TWO].ask(node, 8080, "TCP", LATE)
+        assert network.node.ask(pod, 8080, "TCP", LATE)
+
     async def test_established_connections_continue(self, policies, network):
         await policies.sync({})
         assert network.pods[TWO].ask(ONE, 8080, "KEPT", LATE)
@@ -203,3 +227,43 @@ class TestNftables(PolicyConformance):
         assert not await reach(TWO, ONE, 8080, "TCP", SOON)
         assert "inet foreign" in network.run(network.node, "nft list tables")
         network.run(network.node, "nft delete table inet foreign")
+
+
+def test_an_egress_limit_leaves_only_the_cluster_and_what_it_names(network, tmp_path):
+    """`AWAY` stands for another machine here."""
+    pod = network.pods[ONE]
+    node = f"/proc/{network.node.process.pid}/ns/net"
+    table = LimitTable(tmp_path)
+    plan = LimitPlan(["10.201.7.0/24", ONE6], [TWO6], places=[Place("10.201.7.1", "TCP", 8081)])
+    try:
+        with entered(node):
+            table.apply(plan)
+            network.run(network.node, f"nft flush table inet {(tmp_path / RECORD).read_text()}")
+            table.apply(plan)
+        for target in (AWAY, "10.201.7.1", "10.201.8.1", "fd00:201:7::1"):
+            assert not pod.ask(target, 8080, "TCP", SOON)
+        for target, port in ((TWO, 8080), (TWO6, 8080), ("10.201.7.1", 8081)):
+            assert pod.ask(target, port, "TCP", LATE)
+        for client, target in ((network.node, ONE), (network.node, "10.201.7.1"), (network.pods[AWAY], ONE)):
+            assert client.ask(target, 8080, "TCP", LATE)
+        with entered(node):
+            table.apply(replace(plan, allowed=[f"{AWAY}/32"]))
+        assert pod.ask(AWAY, 8080, "TCP", LATE)
+    finally:
+        with entered(node):
+            LimitTable(tmp_path).remove()
+    assert "windlass" not in network.run(network.node, "nft list tables")
+
+
+def test_a_sandbox_without_a_network_loses_the_interface_of_its_runtime(network):
+    pod = Pod()
+    try:
+        network.run(network.node, f"ip link add v4 type veth peer name eth0 netns {pod.process.pid}")
+        leave_only_loopback(f"/proc/{pod.process.pid}/ns/net")
+        assert "eth0" not in network.run(pod, "ip -o link")
+        assert pod.ask("127.0.0.1", 8080, "TCP", LATE)
+        for path in ("", "/proc/thread-self/ns/net"):  # the node's own links must stay
+            with entered(f"/proc/{pod.process.pid}/ns/net"), pytest.raises(NetworkDriverError, match="namespace"):
+                leave_only_loopback(path)
+    finally:
+        pod.close()

@@ -23,7 +23,7 @@ DEFAULT_ORDER = [
     "CertificateSubjectRestriction", "NodeDeclaredFeatureValidator",
     "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
-    "windlass-policy-dns", "windlass-topology-labels", "PodResizeValidator",
+    "windlass-policy-dns", "windlass-egress-limit", "windlass-topology-labels", "PodResizeValidator",
     *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy",
     "WindlassImageArchitectures", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip

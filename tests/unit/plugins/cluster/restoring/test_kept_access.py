@@ -215,16 +215,3 @@ def test_a_lost_plugin_is_reported():
     report = item(api.PLUGINREPORTS, "one", spec={"process": "apiserver", "plugins": plugins})
     (warning,) = planned([report], None, node_name="new").warnings
     assert warning.startswith("the cluster had the plugin policy")
-
-
-def test_egress_policies_keep_applying_to_dns():
-    meta = {"annotations": {"windlass.dev/enforce-policies": "true"}}
-    enforced = item(api.SERVICES, "kube-system/kube-dns", meta=meta, spec={})
-    plain = item(api.SERVICES, "kube-system/kube-dns", spec={})
-    restore = planned([plain], [enforced])
-    assert has(restore, enforced)
-    assert "keep applying egress policies to cluster DNS" in restore.notes[0]
-    assert has(planned([plain], [enforced], allows_revoked_access=True), plain)
-    assert planned([], [enforced]).warnings[0].endswith("enforce-policies=true")
-    assert planned([enforced], [plain]).warnings[0].endswith("enforce-policies=false")
-    assert planned([enforced], [enforced]).warnings == []

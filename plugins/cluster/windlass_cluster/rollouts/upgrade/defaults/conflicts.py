@@ -11,6 +11,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts.upgrade.defaults import (
     claim_writers,
     connections,
+    egress,
     ingress_backends,
     isolation,
     pod_specs,
@@ -23,6 +24,7 @@ from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
     claim_writers.find,
     connections.find,
+    egress.find,
     ingress_backends.find,
     isolation.find,
     pod_specs.find,

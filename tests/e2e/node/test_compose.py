@@ -62,3 +62,25 @@ def test_a_project_is_redeployed_without_a_failed_request(cluster, namespace, tm
         deploy("2")
         assert load.stdout.read() == b""
     assert cluster.kubectl(*execute("web", "wget -q -O - http://my_db:5432/log")).strip() == "stopped"
+
+
+ALONE = """
+services:
+  job:
+    image: busybox:local
+    init: true
+    command: sh -c 'busybox ip -o link > /tmp/links; exec busybox httpd -f -p 7000 -h /tmp'
+    healthcheck: {test: "wget -q -O /dev/null http://127.0.0.1:7000/links", interval: 1s}
+    network_mode: none
+  guest: {image: "busybox:local", init: true, command: sleep 100000, network_mode: "service:job"}
+"""
+
+
+@pytest.mark.every_runtime
+def test_a_service_without_a_network_has_only_loopback_from_its_start(cluster, namespace, tmp_path):
+    (tmp_path / "compose.yaml").write_text(ALONE)
+    cluster.windlass("apply", "-f", str(tmp_path / "compose.yaml"), "-n", namespace, "--wait")
+    fetch = "wget -q -O - http://127.0.0.1:7000/links"
+    links = cluster.kubectl("exec", "-n", namespace, "deployment/job", "-c", "guest", "--", "sh", "-c", fetch)
+    # Some kernels put their unconfigured tunnel devices into every namespace.
+    assert [line.split()[1] for line in links.splitlines() if "@NONE" not in line] == ["lo:"]

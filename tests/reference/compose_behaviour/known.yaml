@@ -25,7 +25,5 @@ Limits:
     networks/port-of-a-stopped-project: {2: exit 1}
   An external network that does not exist:
     networks/missing-external: {1: exit 0}
-  "`network_mode: none`":
-    networks/mode-none: {2: "app:lo\napp:eth0\napp:start"}
   A variable of the image without a value in the file:
     process/unset-variable-of-image: {3: "app:image\napp:start"}

@@ -23,9 +23,11 @@ class Edition(IntEnum):
 
     V0_4 = 1
     V0_5 = 2
+    V0_7 = 3
 
 
 LATEST_EDITION = max(Edition)
+NOT_YET = "has no effect yet, so that the upgrade replaces no container; apply with the option `retranslate=SERVICE`"
 
 
 class TranslationError(WindlassError):

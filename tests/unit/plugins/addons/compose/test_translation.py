@@ -148,6 +148,11 @@ def test_only_a_service_without_an_outer_network_loses_its_egress():
     specs = {name: found["spec"] for name, found in of_kind(translation, "NetworkPolicy").items()}
     assert {name for name, spec in specs.items() if "Egress" in spec["policyTypes"]} == {"db", "alone"}
     assert specs["alone"].keys() == {"podSelector", "policyTypes"}
+    templates = {name: found["spec"]["template"] for name, found in of_kind(translation, "Deployment").items()}
+    marks = {
+        name: found["metadata"]["annotations"].get("windlass.dev/loopback-only") for name, found in templates.items()
+    }
+    assert marks == {"db": None, "api": None, "alone": "true"}
     assert "db--published" not in of_kind(translation, "Service")
 
 

@@ -8,22 +8,28 @@ import ipaddress
 import socket
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import (
+    NAMESPACES,
     NODES,
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
+    PODS,
     STORAGECLASSES,
     VOLUMESNAPSHOTCONTENTS,
 )
+from windlass.errors import BackupError
 from windlass.objects import annotations_of, get_controller_of
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.interfaces.restore import Restore
 from windlass.plugin.interfaces.stored_objects import StoredObjects
 from windlass_backups.builtin_objects import has_ended
 from windlass_backups.cluster.claims import LOST, SHARED, is_on_node, mark_lost
 from windlass_backups.storage_classes import access_modes_in, is_local_class
 from windlass_kinds.objects.docker_volumes import MOVE_IN, REQUEST
+from windlass_kinds.objects.egress import EgressLimit
 from windlass_kinds.objects.local_storage import HOSTPATH_PROVISIONER
 from windlass_kinds.objects.volumes import (
     MADE_BY_NODE,
@@ -111,6 +117,25 @@ def _disown(obj: Obj) -> None:
         metadata.get("annotations", {}).pop(key, None)
     if PROVISIONER_FINALIZER in metadata.get("finalizers", ()):
         metadata["finalizers"].remove(PROVISIONER_FINALIZER)
+
+
+def limit_egress(restore: Restore, limit: EgressLimit | None, network: str) -> None:
+    """Store the limit with the cluster's objects, so that it holds before the first pod starts."""
+    if limit is None:
+        restore.warnings.append("the drill's applications can reach outside services, with the original's Secrets")
+        return
+    if network == "cni":
+        limit = replace(limit, spares_system_pods=True)
+        restore.warnings.append(
+            "pods with hostNetwork and a system priority class keep their egress, because they may run the pod network"
+        )
+    namespace = restore.objects.get(NAMESPACES, limit.NAMESPACE)
+    if namespace is None:
+        raise BackupError(f"the cluster's backup lacks the Namespace {limit.NAMESPACE}. Give an earlier --snapshot")
+    namespace["metadata"]["annotations"] = {**annotations_of(namespace), limit.ANNOTATION: str(limit)}
+    restore.notes.append(f"block egress, so that {limit.describe()} (see --allow-egress)")
+    moved = [pod for pod in restore.objects.of(PODS) if limit.move_to_pod_network(pod)]
+    restore.note("move pods from the host's network to the pod network", map(restore.name_of, moved))
 
 
 def avoid_original(options: Obj) -> Iterator[str]:

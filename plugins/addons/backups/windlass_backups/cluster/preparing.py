@@ -21,7 +21,13 @@ from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import LOST, RESTORED, Loss, replace_volumes
-from windlass_backups.cluster.drill import avoid_original, detach_storage, is_job_running, localize_classes
+from windlass_backups.cluster.drill import (
+    avoid_original,
+    detach_storage,
+    is_job_running,
+    limit_egress,
+    localize_classes,
+)
 from windlass_backups.cluster.pins import keep_nodes
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE, awaits_backup
@@ -31,8 +37,10 @@ from windlass_backups.tags import backup_of
 from windlass_backups.writers.home import HOME_FILE
 from windlass_backups.writers.identity import DRILL, Writer
 from windlass_cluster.backup_contents import OPTIONS_FILE, Objects, decrypt, encrypt, plan_recovery
+from windlass_kinds.objects.egress import EgressLimit
 
 LOCAL_STORES = ("sqlite", "zookeeper")
+NO_EGRESS = EgressLimit()
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,12 +55,16 @@ class Prepared:
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """The new cluster's data directory, its `--store` if one was given, and the arguments for `windlass up`."""
+    """The new cluster's data directory, its `--store` if one was given, and the arguments for `windlass up`.
+
+    `egress` applies only to a drill. None allows all.
+    """
 
     data_dir: Path
     store: str = ""
     up_options: Sequence[str] = ()
     kept_nodes: Sequence[str] = ()
+    egress: EgressLimit | None = NO_EGRESS
 
     def option(self, name: str) -> str:
         """Return the last value of an option of `up`, or ''."""
@@ -99,6 +111,7 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
     options = _options_for_this_machine(json.loads(files.get(OPTIONS_FILE, b"{}")), target.store)
     if is_drill:
         restore.warnings += avoid_original(options)
+        limit_egress(restore, target.egress, target.option("--network") or options.get("network", ""))
     if OPTIONS_FILE in files:
         files[OPTIONS_FILE] = json.dumps(options).encode()
     restore.node_name = target.node_name(options)

@@ -18,6 +18,7 @@ from windlass.errors import BackupError
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_backups.cluster.snapshots import PASSPHRASE_VARIABLE, WINDLASS
 from windlass_backups.commands.credentials import credential_options
+from windlass_backups.commands.drill_egress import apply_limit, describe_limit, parse_limit
 from windlass_backups.commands.take_over import take_over_repositories
 from windlass_backups.restic.locations import PASSWORD
 from windlass_backups.restic.repository import Repository, Snapshot
@@ -26,6 +27,7 @@ from windlass_backups.writers.identity import DRILL, EXPLANATIONS, STANDBY
 
 if TYPE_CHECKING:
     from windlass_backups.cluster.preparing import Prepared, Target
+    from windlass_kinds.objects.egress import EgressLimit
 
 STEP_SECONDS = 3600
 INCOMPLETE = "the cluster runs, but not everything came back"
@@ -42,6 +44,13 @@ LOSSES = "restore-cluster.losses"
 @click.argument("up_options", nargs=-1, metavar="[-- OPTIONS_OF_UP]")
 @credential_options
 @click.option("--drill", is_flag=True, help="Rehearse beside the original.")
+@click.option(
+    "--allow-egress",
+    "allowed_egress",
+    multiple=True,
+    metavar="RANGE|all",
+    help="Let a drill's pods reach this IP range, or everything. Repeatable.  [default: nothing]",
+)
 @click.option("--dry-run", is_flag=True, help="Print the plan, and change nothing.")
 @click.option(
     "--strict/--allow-partial",
@@ -69,6 +78,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     up_options: Sequence[str],
     credentials: Mapping[str, str],
     drill: bool,
+    allowed_egress: Sequence[str],
     dry_run: bool,
     strict: bool,
     take_over: bool,
@@ -84,8 +94,8 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     The command first prints its plan. The cluster writes and deletes no backups until it takes over.
     Repeat the command if it is interrupted.
     """
-    if drill and take_over:
-        raise click.UsageError("--drill cannot be combined with --take-over")
+    _check_options(is_drill=drill, takes_over=take_over, allows_egress=bool(allowed_egress))
+    egress = parse_limit(allowed_egress)
     repository = Repository(url, credentials)
     standby = DRILL if drill else STANDBY
     has_cluster = any(path.exists() for path in (data_dir.cluster_file, data_dir.database, data_dir.pki / "ca.key"))
@@ -103,7 +113,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         snapshots = _list(repository, ignore_unreadable=ignore_unreadable)
         from windlass_backups.cluster.preparing import Target  # noqa: PLC0415 - the other commands start faster
 
-        target = Target(data_dir.root, store or "", up_options, kept_nodes)
+        target = Target(data_dir.root, store or "", up_options, kept_nodes, egress)
         prepared = _plan(repository, snapshots, snapshot, standby, target, dry_run=dry_run)
         if not dry_run:
             _restore_store(repository, prepared, standby, data_dir)
@@ -112,12 +122,23 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         return
     store_option = ["--store", store] if store else []
     _windlass(data_dir, "up", *store_option, *up_options)
+    if drill:
+        asyncio.run(_limit_egress(data_dir, egress))
     is_complete = asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
+    if drill:
+        click.echo(describe_limit(egress))
     losses = read_or_empty(data_dir.root / LOSSES)
     if losses:
         click.echo(losses)
     if losses or not is_complete:
         _report_incomplete(is_strict=strict, is_drill=drill)
+
+
+def _check_options(*, is_drill: bool, takes_over: bool, allows_egress: bool) -> None:
+    if is_drill and takes_over:
+        raise click.UsageError("--drill cannot be combined with --take-over")
+    if allows_egress and not is_drill:
+        raise click.UsageError("--allow-egress needs --drill")
 
 
 def _report_incomplete(*, is_strict: bool, is_drill: bool) -> None:
@@ -141,6 +162,14 @@ def _list(repository: Repository, *, ignore_unreadable: bool) -> Sequence[Snapsh
     if listing.failure:
         click.echo(f"warning: {listing.failure}", err=True)
     return listing.snapshots
+
+
+async def _limit_egress(data_dir: DataDir, limit: "EgressLimit | None") -> None:
+    client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
+    try:
+        await apply_limit(client, limit)
+    finally:
+        await client.close()
 
 
 async def _complete(

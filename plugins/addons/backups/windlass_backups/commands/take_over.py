@@ -32,7 +32,7 @@ async def take_over_repositories(client: Client, timeout_seconds: float, *, forc
     writer = await read_writer(client)
     if writer.standby == DRILL and not force:
         raise WindlassError(
-            "this cluster is a drill, whose Jobs, certificates and load balancer are turned off. "
+            "this cluster is a drill, whose Jobs, certificates, load balancer and egress are turned off. "
             "Restore it again without --drill, or pass --force"
         )
     repositories = await items(client, REPOSITORIES)

@@ -60,14 +60,19 @@ async def test_only_replaceable_pods_that_wait_for_a_restored_image_are_deleted(
     assert [call.args[1] for call in client.delete.call_args_list] == ["waits"]
 
 
+EGRESS = "windlass.dev/allowed-egress"
+
+
 @pytest.fixture
 def restore_again(monkeypatch, tmp_path):
     """Run the command on a data directory whose store is restored already."""
 
-    def run(*options, has_images=True, claims=([], []), all_run=True, losses=()):
+    def run(*options, has_images=True, claims=([], []), all_run=True, losses=(), egress="none"):
+        run.client = AsyncMock()
+        run.client.get.return_value = {"metadata": {"annotations": {EGRESS: egress}}}
         monkeypatch.setattr(restore_cluster, "_windlass", lambda *_, **__: None)
         monkeypatch.setattr(restore_cluster, "load_kubeconfig", lambda _path: None)
-        monkeypatch.setattr(restore_cluster, "Client", lambda _transport: AsyncMock())
+        monkeypatch.setattr(restore_cluster, "Client", lambda _transport: run.client)
         monkeypatch.setattr(restore_cluster, "read_writer", AsyncMock(return_value=Writer("uid")))
         monkeypatch.setattr(restored_workloads, "restore_images", AsyncMock(return_value=has_images))
         monkeypatch.setattr(restored_claims, "follow_claims", AsyncMock(return_value=claims))
@@ -88,6 +93,31 @@ def test_a_complete_restore_succeeds(restore_again, options):
     result = restore_again(*options)
     assert result.exit_code == 0
     assert "not everything" not in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("options", "stored", "patched", "line"),
+    [
+        ([], "none", [], "egress is blocked: pods reach nothing outside the cluster."),
+        (["--allow-egress=all"], "none", [None], "egress is allowed"),
+        (["--allow-egress=192.0.2.7"], "none system-pods", ["192.0.2.7/32 system-pods"], "except 192.0.2.7/32"),
+        ([], "192.0.2.0/24", ["none"], "egress is blocked"),
+    ],
+)
+def test_a_repeated_drill_gets_the_egress_that_it_asks_for(restore_again, options, stored, patched, line):
+    assert line in restore_again("--drill", *options, egress=stored).stdout
+    calls = restore_again.client.patch.call_args_list
+    assert [call.args[2]["metadata"]["annotations"][EGRESS] for call in calls] == patched
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [(["--allow-egress=all"], "needs --drill"), (["--drill", "--allow-egress=mail.test"], "give a range such as")],
+)
+def test_a_wrong_request_for_egress_is_rejected(restore_again, options, message):
+    result = restore_again(*options)
+    assert result.exit_code == 2
+    assert message in result.stderr
 
 
 @pytest.mark.parametrize(

@@ -55,7 +55,7 @@ GROUPS = {
     },
     "Authentication services": {
         "auth-url": "Gets the headers of each request. 2xx admits the request, 401 and 403 deny it, and any other "
-        "result becomes 500. It cannot be a loopback or link-local address.",
+        "result becomes 500. It cannot be a loopback or link-local address, or a pod's or a Service's.",
         "auth-method": "The method of the request to `auth-url`.",
         "auth-request-redirect": "The `X-Auth-Request-Redirect` header of that request.",
         "auth-response-headers": "The headers of the service's response that the pods get.",

@@ -117,7 +117,7 @@ async def _grant(
     if level:
         lines.append(await pod_security.set_level(client, user.namespace, level, undo))
     isolated_from = isolation.wanted_isolation(namespace, user, isolate=options["isolate"])
-    if namespace and isolated_from is not None:
+    if namespace and (isolated_from or user.role != access.READER):
         await isolation.mark(client, namespace, undo)
     await access.grant(client, user, options["pod_security"], undo)
     if isolated_from is not None:

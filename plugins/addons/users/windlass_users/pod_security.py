@@ -30,10 +30,12 @@ async def level_to_set(client: Client, namespace: Obj, user: User, options: Obj)
         click.echo(f"warning: {subject} has the level privileged, so its users can become root on the nodes", err=True)
     if present:
         return ""
-    if named or user.role == READER or await _has_default_level(client, user.namespace):
+    if named or await _has_default_level(client, user.namespace):
         return named
     if options["isolate"]:  # a pod in its node's network would not be isolated
         return "baseline"
+    if user.role == READER:
+        return ""
     raise WindlassError(
         f"{subject} has no Pod Security level, so {user.name} could become root on the nodes; "
         "choose one with --pod-security. Most applications run unchanged with baseline"
@@ -57,5 +59,5 @@ async def set_level(client: Client, namespace: str, level: str, undo: AsyncExitS
     for text in violations:
         click.echo(f"warning: {json.loads(text)}", err=True)
     if violations:
-        click.echo("warning: they keep running, but the level rejects their replacements", err=True)
+        click.echo("warning: running pods stay, but the level rejects their replacements", err=True)
     return f"namespace {namespace} now has the Pod Security level {level}"

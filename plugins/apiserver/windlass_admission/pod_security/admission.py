@@ -56,6 +56,7 @@ class Policy:
 
 
 PRIVILEGED = Policy()
+BASELINE = Policy("baseline")
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,9 +149,15 @@ class PodSecurity:
         return Policy(level if level in LEVELS else LEVELS[-1], version if VERSION.fullmatch(version) else "latest")
 
     def _default(self, labels: Mapping[str, str], mode: str) -> Policy:
-        """Return the configured policy. Without a `warn` label, a stricter `enforce` label also warns."""
+        """Return the configured policy, which is at least `baseline` in a user's namespace.
+
+        Without a `warn` label, a stricter `enforce` label also warns.
+        """
         configured = self.defaults.get(mode, PRIVILEGED)
-        if mode == "warn" and PREFIX + "enforce" in labels and PREFIX + "warn" not in labels:
+        if mode == "enforce" and HAS_USERS in labels and configured.level == "privileged":
+            return BASELINE
+        has_level = PREFIX + "enforce" in labels or HAS_USERS in labels
+        if mode == "warn" and has_level and PREFIX + "warn" not in labels:
             return max(configured, self.policy(labels, "enforce"), key=lambda policy: LEVELS.index(policy.level))
         return configured
 
@@ -178,7 +185,7 @@ class PodSecurity:
         if HAS_USERS not in labels or self.policy(labels, "enforce").level == "privileged":
             return
         pod = request.reader.get("pods", request.namespace, request.name) or {}
-        violated = Policy("baseline").violations_of(pod)
+        violated = BASELINE.violations_of(pod)
         if not violated or self._exempt(request, pod.get("spec") or {}):
             return
         everywhere = Attributes(request.user, "create", "", "v1", "pods", request.subresource)
@@ -225,6 +232,8 @@ class PodSecurity:
         violated = [pod for pod in request.reader.list("pods", request.name) if enforced.violations_of(pod)]
         if violated:
             request.warnings += _warnings_of(request.name, enforced, violated)
+        if enforced.level != "privileged":
+            request.warnings += _host_port_warnings(request.reader.list("services", request.name))
 
 
 def _has_docker_nodes(request: AdmissionRequest) -> bool:
@@ -237,6 +246,11 @@ def _warnings_of(namespace: str, enforced: Policy, pods: Sequence[Mapping[str, A
     named = [f"{pod['metadata']['name']}: {enforced.violations_of(pod)}" for pod in pods[:NAMED_PODS]]
     rest = len(pods) - len(named)
     return [first, *named, *([f"and {rest} more pods"] if rest else [])]
+
+
+def _host_port_warnings(services: Sequence[Mapping[str, Any]]) -> list[str]:
+    names = [service["metadata"]["name"] for service in services if HOST_ADDRESS in annotations_of(service)]
+    return [f"service {name} loses its ports on the nodes when it is next updated" for name in names[:NAMED_PODS]]
 
 
 def _needs_check(request: AdmissionRequest) -> bool:

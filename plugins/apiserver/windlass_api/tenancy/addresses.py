@@ -31,10 +31,12 @@ def _sharing_keys(service: ObjView) -> set[str]:
     return {value for key, value in annotations_of(service).items() if key.endswith(SHARING_KEY) and value}
 
 
+def _ports(service: ObjView) -> set[str]:
+    return {f"{port['port']}/{port['protocol']}" for port in (service.get("spec") or {}).get("ports") or ()}
+
+
 def _balanced_ports(service: ObjView) -> set[str]:
-    spec = service.get("spec") or {}
-    ports = spec.get("ports") or () if spec.get("type") == "LoadBalancer" else ()
-    return {f"{port['port']}/{port['protocol']}" for port in ports}
+    return _ports(service) if (service.get("spec") or {}).get("type") == "LoadBalancer" else set()
 
 
 def _is_on_nodes(service: ObjView) -> bool:
@@ -49,6 +51,34 @@ def taken_addresses(write: PendingWrite) -> Iterator[str]:
                 f"{field}: {address} would capture the traffic of all namespaces for that address, so only a user with "
                 "cluster-wide rights may add it; a Service of type LoadBalancer or NodePort gets an address of its own"
             )
+    yield from _taken_external_ports(write)
+    yield from _taken_balancer_shares(write)
+
+
+def _taken_external_ports(write: PendingWrite) -> Iterator[str]:
+    """Yield a reason for each external address that would get another port, unless the namespace has it alone."""
+    addresses = _external_ips(write.new or {})
+    ports = _added(write, _ports)
+    if not addresses or not ports:
+        return
+    reader = write.backend.reader
+    used = {
+        canonical_ip(entry["address"])
+        for node in reader.list("nodes")
+        for entry in (node.get("status") or {}).get("addresses") or ()
+        if not validate_ip_address(entry["address"])
+    }
+    for other in reader.list("services"):
+        if other["metadata"]["namespace"] != write.namespace:
+            used |= _external_ips(other) | _status_ips(other)
+    for address in sorted(addresses & used):
+        yield (
+            f"spec.externalIPs: a node or another namespace also has {address}, so only a user with cluster-wide "
+            f"rights may add port {ports[0]}"
+        )
+
+
+def _taken_balancer_shares(write: PendingWrite) -> Iterator[str]:
     keys = set(_added(write, _sharing_keys))
     # A new Service waits for a port that is in use, but an older one that already has the nodes' addresses would win.
     ports = set(_added(write, _balanced_ports)) if _is_on_nodes(write.old or {}) else set()

@@ -71,6 +71,13 @@ def add_on_peers(bindings: Iterable[ObjView]) -> list[Obj]:
     return [{"namespaceSelector": {"matchExpressions": expressions}}]
 
 
+def _covers_namespace(policy: ObjView) -> bool:
+    """Return whether another policy restricts the incoming traffic of all pods, which leaves none to the isolation."""
+    spec = policy["spec"]
+    selects_all = not any((spec.get("podSelector") or {}).values())
+    return selects_all and "Ingress" in (spec.get("policyTypes") or ()) and not isolation_of(policy)
+
+
 def _namespace_of_policy(policy: ObjView) -> list[str]:
     return [policy["metadata"]["namespace"]] if isolation_of(policy) else []
 
@@ -93,7 +100,7 @@ class IsolationController(KeyedController):
         self._policies.add_index("isolated", _namespace_of_policy)
         self._isolated = self._policies.index_values("isolated")
         self._lookups.append(self._nodes)
-        self.loop.feed(self._policies, _namespace_of_policy)
+        self.loop.feed(self._policies, self._affected_by)
         self.loop.feed(self._namespaces, lambda obj: own_key(obj) if CREATED_FOR in labels_of(obj) else ())
         self.loop.feed(informers.informer(ROLEBINDINGS, metadata_only=True), _namespace_of_binding, optional=True)
         self.loop.feed(self._cluster_bindings, lambda _: list(self._isolated), optional=True)
@@ -105,6 +112,10 @@ class IsolationController(KeyedController):
             await super().run()
         finally:
             stop()
+
+    def _affected_by(self, policy: ObjView) -> list[str]:
+        namespace = policy["metadata"]["namespace"]
+        return [namespace] if isolation_of(policy) or namespace in self._isolated else []
 
     def _on_node(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         if self._isolated and (old and _own_addresses(old)) != (new and _own_addresses(new)):
@@ -131,21 +142,26 @@ class IsolationController(KeyedController):
         if HAS_USERS in labels or not (is_created or await self._has_writer(name)):
             return
         with suppress(AlreadyExistsError):
-            await self._client.create(NETWORKPOLICIES, self._wanted("all" if is_created else "users"), name)
+            await self._client.create(NETWORKPOLICIES, self._wanted(name, "all" if is_created else "users"), name)
         await self._client.patch(NAMESPACES, name, {"metadata": {"labels": {HAS_USERS: "true"}}})
 
     async def _has_writer(self, name: str) -> bool:
         bindings = await self._client.list(ROLEBINDINGS, name, label_selector=CREATED_FOR)
         return any(map(is_writers_binding, bindings["items"]))
 
-    def _wanted(self, isolated_from: str) -> Obj:
+    def _wanted(self, namespace: str, isolated_from: str) -> Obj:
+        if any(map(_covers_namespace, self._policies.list(namespace))):
+            # A third-party network would add the isolation's rule to those of that policy.
+            policy = isolation_policy(isolated_from)
+            del policy["spec"]["ingress"]
+            return policy
         peers = address_peers(self._cluster_cidrs, self._nodes.list())
         if isolated_from == "all":
             peers += add_on_peers(self._cluster_bindings.list())
         return isolation_policy(isolated_from, peers)
 
     async def _update(self, policy: Obj) -> None:
-        wanted = self._wanted(isolation_of(policy))
+        wanted = self._wanted(policy["metadata"]["namespace"], isolation_of(policy))
         labels = {**labels_of(policy), **labels_of(wanted)}
         updated = {**policy, "metadata": {**policy["metadata"], "labels": labels}, "spec": wanted["spec"]}
         if updated != policy:

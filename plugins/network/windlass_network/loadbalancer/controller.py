@@ -26,7 +26,7 @@ from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STAND
 from windlass_hostlib.reachability.topology import internal_ips
 from windlass_kinds.objects.access import HAS_USERS
 from windlass_network.contests import REASON, Contests
-from windlass_network.loadbalancer.host_ports import foreign_host_ports
+from windlass_network.loadbalancer.host_ports import external_ips, foreign_host_ports
 from windlass_network.loadbalancer.node_addresses import assigned_addresses, check_ports, choose_node_addresses
 from windlass_network.loadbalancer.plan import (
     API_ADDRESS_CLASS,
@@ -86,6 +86,7 @@ class LoadBalancerController:
         self._pods = context.informers.informer(PODS)
         self._slices.add_index("balanced", _service_of)
         self._services.add_index("balancer-ip", balancer_ips)
+        self._services.add_index("external-ip", external_ips)
         self._services.add_index("balancer", lambda service: ["ours"] if is_ours(service, self._class) else [])
         self._services.add_index("node-port", lambda service: ports_of(service["spec"], "nodePort"))
         self._nodes.add_index("balancer-node-ip", node_ips)
@@ -291,8 +292,8 @@ class LoadBalancerController:
         """Return ports that are in use on the Nodes even while nothing listens on them, with their users."""
         reserved = {}
         namespace = service["metadata"]["namespace"]
-        if HAS_USERS in labels_of(self._namespaces.get("", namespace) or {"metadata": {}}):
-            reserved = foreign_host_ports(namespace, self._services.list(), self._pods.list())
+        if self._has_users(namespace):
+            reserved = foreign_host_ports(namespace, self._services.list(), self._pods.list(), nodes)
         for port in ports_of(service["spec"]):
             for other in self._services.by_index("node-port", port):
                 if key_of(other) != key_of(service):
@@ -304,10 +305,17 @@ class LoadBalancerController:
             reserved |= dict.fromkeys(ports_of(endpoint_slice), "the API server")
         return reserved
 
+    def _has_users(self, namespace: str) -> bool:
+        return HAS_USERS in labels_of(self._namespaces.get("", namespace) or {"metadata": {}})
+
     def _conflict(self, service: Obj, ip: str) -> str:
         """Return what prevents a Service from using an address, or ''."""
         if self._nodes.by_index("balancer-node-ip", ip):
             return "by a Node"
+        namespace = service["metadata"]["namespace"]
+        for other in self._services.by_index("external-ip", ip):
+            if other["metadata"]["namespace"] != namespace and self._has_users(namespace):
+                return f"by Service {key_of(other)}"
         for key, holder in self._holders(ip).items():
             if key == key_of(service):
                 continue

@@ -251,12 +251,31 @@ async def test_a_user_gets_no_host_port_of_another_namespace(cluster):
         ports = [{"containerPort": 80, "hostPort": port + 10, "hostIP": address}]
         spec = {"containers": [{"name": "main", "image": "app", "ports": ports}]}
         await client.create(PODS, {"metadata": {"name": metadata["name"]}, "spec": spec}, namespace)
+    for port, address in ((84, "192.0.2.1"), (85, "192.0.2.99")):
+        spec = {"externalIPs": [address], "ports": [{"port": port}]}
+        await client.create(SERVICES, {"metadata": {"name": f"external-{port}"}, "spec": spec}, "kube-system")
     await without_pools(cluster)
+    await make(cluster, "web-84", ports=[{"port": 84}])
+    assert "is used by Service kube-system/external-84" in await why_it_waits(cluster, "web-84")
     for port, kind in ((81, "Service"), (91, "pod")):
         await make(cluster, f"web-{port}", ports=[{"port": port}])
         assert f"is used by {kind} kube-system/published-81" in await why_it_waits(cluster, f"web-{port}")
-    await make(cluster, "free", ports=[{"name": f"p{port}", "port": port} for port in (82, 83, 92, 93)])
+    await make(cluster, "free", ports=[{"name": f"p{port}", "port": port} for port in (82, 83, 85, 92, 93)])
     await gets(cluster, "free", "192.0.2.1", "192.0.2.2")
+
+
+@pytest.mark.parametrize(("owner", "has_users"), [("kube-system", True), ("default", True), ("kube-system", False)])
+async def test_a_user_gets_no_pool_address_that_is_another_namespaces_external_ip(cluster, owner, has_users):
+    labels = {HAS_USERS: "true"} if has_users else {}
+    await cluster.client.patch(NAMESPACES, "default", {"metadata": {"labels": labels}})
+    spec = {"externalIPs": ["192.0.2.8"], "ports": [{"port": 80}]}
+    await cluster.client.create(SERVICES, {"metadata": {"name": "external"}, "spec": spec}, owner)
+    await ready(cluster, "n1")
+    await make(cluster, "web")
+    config = {"pools": ["192.0.2.8-192.0.2.9"]}
+    cluster.run_controllers(lambda context: LoadBalancerController(replace(context, config=config)))
+    expected = "192.0.2.9" if has_users and owner != "default" else "192.0.2.8"
+    await cluster.eventually(lambda: _is(cluster, "web", [expected]))
 
 
 async def test_an_address_from_another_controller_stays(cluster):

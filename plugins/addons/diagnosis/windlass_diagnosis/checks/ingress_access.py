@@ -38,7 +38,7 @@ async def shared_host(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Pro
     own = hosts_of(ingress)
     for other, theirs in everything:
         other_namespace = other["metadata"]["namespace"]
-        if other_namespace == namespace or is_shared_with(ingress, other_namespace) or is_shared_with(other, namespace):
+        if other_namespace == namespace or _consents(ingress, other) or _consents(other, ingress):
             continue
         for host in sorted({*shared_hosts(own, theirs), *shared_hosts(theirs, own)}):
             cause = f"It shares {describe_host(host)} with Ingress {other_namespace}/{other['metadata']['name']}."
@@ -47,6 +47,12 @@ async def shared_host(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Pro
                 f"annotate the older one with `{SHARED_WITH}` and the other's namespace."
             )
             yield Problem("SharedHost", cause, fix, severity="warning")
+
+
+def _consents(owner: ObjView, guest: ObjView) -> bool:
+    """Return whether an Ingress shares its hosts with another. A newer one cannot, or it could hide a takeover."""
+    is_older = owner["metadata"].get("creationTimestamp", "") <= guest["metadata"].get("creationTimestamp", "")
+    return is_older and is_shared_with(owner, guest["metadata"]["namespace"])
 
 
 async def blocked_by_policy(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:

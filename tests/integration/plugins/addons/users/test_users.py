@@ -375,7 +375,8 @@ def test_a_namespace_is_isolated_until_that_is_turned_off(cluster, run, name):
 def test_an_existing_namespace_needs_a_level_unless_the_user_only_reads(cluster, run, name):
     add_namespace(cluster, name)
     add_pod(cluster, name, securityContext={"privileged": True})
-    run(f"add {name}-reader -n {name} --role view")
+    run(f"add {name}-reader -n {name} --role view --no-isolate")
+    run(f"add {name}-reader")
     assert list(cluster.get("namespaces", name)["metadata"]["labels"]) == ["kubernetes.io/metadata.name"]
     assert "--pod-security" in run(f"add {name} -n {name}", fails=True)
     output = run(f"add {name} -n {name} --isolate")

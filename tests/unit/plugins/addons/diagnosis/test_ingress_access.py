@@ -49,6 +49,16 @@ async def test_a_shared_host_is_named_at_both_ingresses(host, namespace, allowed
     assert not await causes(shared_host, own, [own, other], ["ingresses"])
 
 
+async def test_the_newer_ingress_cannot_declare_the_host_shared():
+    own = ingress()
+    own["metadata"]["creationTimestamp"] = "2026-01-01T00:00:00Z"
+    other = ingress("other")
+    other["metadata"].update(namespace="staging", creationTimestamp="2026-01-02T00:00:00Z")
+    other["metadata"]["annotations"][SHARED_WITH] = "*"
+    assert await causes(shared_host, own, [own, other])
+    assert await causes(shared_host, other, [own, other])
+
+
 @pytest.mark.parametrize("forbidden", [(), ("nodes", "ingressclasses")])
 @pytest.mark.parametrize(
     ("rule", "ingress_node", "is_named"),

@@ -9,7 +9,8 @@ import pytest
 
 from tests.unit.plugins.apiserver.api.test_manifests import send
 from windlass import AdmissionRequest, Decision, ForbiddenError, UserInfo
-from windlass_admission.pod_security.admission import PodSecurity
+from windlass.apimachinery.names import HOST_ADDRESS
+from windlass_admission.pod_security.admission import PodSecurity, Policy
 from windlass_api.tenancy import lock
 from windlass_kinds.rules.ingress_hosts import NGINX, SHARED_WITH
 from windlass_kinds.rules.isolation import HAS_USERS
@@ -214,6 +215,17 @@ async def test_only_cluster_wide_rights_add_an_address(api):
     await api.ok("DELETE", own, **ANN)
 
 
+@pytest.mark.parametrize(("address", "is_rejected"), [("192.0.2.5", True), ("192.0.2.10", True), ("192.0.2.6", False)])
+async def test_a_given_address_gets_more_ports_only_if_nobody_else_has_it(api, address, is_rejected):
+    addresses = [{"type": "InternalIP", "address": "192.0.2.10"}, {"type": "Hostname", "address": "n1"}]
+    await create(api, "/api/v1/nodes", {"metadata": {"name": "n1"}, "status": {"addresses": addresses}})
+    await create(api, services("shop"), service(externalIPs=["192.0.2.5"], ports=[{"port": 443}]))
+    await create(api, services("ann"), service(externalIPs=[address]))
+    own = services("ann") + "/web"
+    assert not await patch(api, own, {"spec": {"selector": {"app": "next"}}}, **ANN)
+    assert ("may add port 443/TCP" in await patch(api, own, {"spec": {"ports": [{"port": 443}]}}, **ANN)) == is_rejected
+
+
 async def test_a_shared_address_needs_rights_where_its_key_is_used(api):
     await create(api, services("shop"), service(annotations={"metallb.io/allow-shared-ip": "dns"}))
     taken = {"metallb.universe.tf/allow-shared-ip": "dns"}
@@ -267,7 +279,8 @@ async def test_a_posted_manifest_is_checked_and_warned_of_too(api):
         ({"subresource": "attach"}, True),
         ({"subresource": "portforward"}, False),
         ({"labels": {ENFORCE: "restricted"}}, False),
-        ({"labels": {HAS_USERS: "true"}}, False),
+        ({"labels": {HAS_USERS: "true"}}, True),
+        ({"labels": {HAS_USERS: "true", ENFORCE: "privileged"}}, False),
         ({"spec": {}}, False),
         ({"is_administrator": True}, False),
     ],
@@ -283,3 +296,28 @@ def test_a_user_does_not_enter_a_pod_that_is_root_on_its_node(change, is_rejecte
     request.authorize = lambda attributes: Decision(bool(attributes.namespace) or change.get("is_administrator"))
     with pytest.raises(ForbiddenError, match="hostPID") if is_rejected else nullcontext():
         PodSecurity().validate(request)
+
+
+@pytest.mark.parametrize("mode", ["enforce", "warn"])
+@pytest.mark.parametrize(
+    ("configured", "labels", "level"),
+    [
+        ("privileged", {HAS_USERS: "true"}, "baseline"),
+        ("restricted", {HAS_USERS: "true"}, "restricted"),
+        ("privileged", {HAS_USERS: "true", ENFORCE: "privileged"}, "privileged"),
+        ("privileged", {}, "privileged"),
+    ],
+)
+def test_a_users_namespace_without_a_level_has_at_least_baseline(configured, labels, level, mode):
+    assert PodSecurity({"enforce": Policy(configured)}).policy(labels, mode).level == level
+
+
+@pytest.mark.parametrize(("level", "count"), [("baseline", 1), ("privileged", 0)])
+def test_a_new_level_names_the_services_that_lose_their_host_ports(level, count):
+    stored = {"pods": [], "services": [service(annotations={HOST_ADDRESS: ""}), service("inner")]}
+    reader = SimpleNamespace(list=lambda resource, _: stored[resource])
+    old, new = ({"metadata": {"labels": {ENFORCE: value}}} for value in ("restricted", level))
+    target = ("", "v1", "Namespace", "namespaces", "", "", "shop")
+    request = AdmissionRequest("UPDATE", *target, new, old, UserInfo("admin"), False, reader, [])
+    PodSecurity().validate(request)
+    assert request.warnings == ["service web loses its ports on the nodes when it is next updated"] * count

@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass_cluster.rollouts.upgrade.defaults import ingress_backends, isolation
+from windlass.apimachinery.names import HOST_ADDRESS
+from windlass_cluster.rollouts.upgrade.defaults import conflicts, ingress_backends, isolation, user_levels
 from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE, Survey
 from windlass_kinds.rules.ingress_hosts import NGINX
 from windlass_kinds.rules.isolation import CREATED_FOR, HAS_USERS, ISOLATION_POLICY, OWN_PODS_ONLY
@@ -20,7 +21,8 @@ def named(key, labels=None, annotations=None, **fields):
 
 def pod(key, *args, ip="10.244.0.9", phase="Running", **spec):
     status = {"phase": phase, "podIPs": [{"ip": ip}]}
-    return named(key, {"app": key.rpartition("/")[2]}, spec={"containers": [{"args": args}], **spec}, status=status)
+    spec["containers"] = [{"name": "main", "args": args}]
+    return named(key, {"app": key.rpartition("/")[2]}, spec=spec, status=status)
 
 
 def policy(*rules):
@@ -40,6 +42,7 @@ def check(module=isolation, *, joined=False, **objects):
     served = defaults | objects
     served["pods"] = [*served["pods"], pod("ann/db", ip="10.244.0.5")]
     api = SimpleNamespace(get=lambda path: {"items": served.get(path.rpartition("/")[2])})
+    assert module.find in conflicts.CHECKS
     return list(module.find(Survey(SimpleNamespace(joined=joined), None, api)))
 
 
@@ -100,3 +103,26 @@ def test_an_ingress_that_names_an_address_in_the_cluster_is_named(host, count):
         named("shop/web", annotations={NGINX + "auth-url": f"http://{host}:4180/auth"}),
     ):
         assert len(check(ingress_backends, ingresses=[ingress], services=services, nodes=nodes)) == count
+
+
+def cron_job(key, **spec):
+    return named(key, spec={"jobTemplate": {"spec": {"template": {"spec": spec}}}})
+
+
+@pytest.mark.parametrize(
+    ("objects", "affected"),
+    [
+        ({"pods": [pod("ann/agent", hostPID=True)]}, "pod ann/agent"),
+        ({"cronjobs": [cron_job("ann/sweep", hostPID=True), cron_job("ann/plain")]}, "cronjob ann/sweep"),
+        ({"services": [named("ann/web", annotations={HOST_ADDRESS: ""})]}, "service ann/web"),
+        ({"pods": [pod("ann/agent", hostPID=True, phase="Succeeded"), pod("shop/agent", hostPID=True)]}, ""),
+    ],
+)
+def test_what_baseline_would_forbid_in_a_shared_namespace_is_named(objects, affected):
+    objects = {"namespaces": [named("ann"), named("shop")], **objects}
+    assert not check(user_levels, **objects)
+    objects["rolebindings"] = [named("ann/binding", OF_ANN, roleRef={"name": "edit"})]
+    assert [f"forbids {affected}. " in message for message in check(user_levels, **objects)] == [True] * bool(affected)
+    assert not check(user_levels, joined=True, **objects)
+    for remedied in (named("ann", {user_levels.ENFORCE: "privileged"}), named("ann", None, {ACCEPTED: RELEASE})):
+        assert not check(user_levels, **{**objects, "namespaces": [remedied]})

@@ -112,6 +112,25 @@ async def test_the_isolation_does_not_weaken_a_stricter_policy(node):
     await node.settles("web", OWN)
 
 
+async def test_the_isolation_has_no_rule_while_another_policy_covers_all_pods(node):
+    client = node.cluster.client
+
+    async def has_rule():
+        return "ingress" in (await client.get(NETWORKPOLICIES, ISOLATION_POLICY, "default"))["spec"]
+
+    async def has_no_rule():
+        return not await has_rule()
+
+    await node.policy(name="out", podSelector={}, policyTypes=["Egress"], egress=[{}])
+    await node.policy(name="some", **DB, ingress=[{}])
+    await label(node, "default", CREATED_FOR)
+    await node.settles("web", OWN)
+    await node.policy(podSelector={}, policyTypes=["Ingress"])
+    await node.cluster.eventually(has_no_rule)
+    await client.delete(NETWORKPOLICIES, "p", "default")
+    await node.cluster.eventually(has_rule)
+
+
 def test_both_families_and_the_addresses_that_calico_publishes_are_listed():
     calico = {"projectcalico.org/IPv4IPIPTunnelAddr": "10.244.77.64", "projectcalico.org/IPv4Address": "192.0.2.11/24"}
     nodes = [

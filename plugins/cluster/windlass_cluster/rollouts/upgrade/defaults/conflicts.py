@@ -18,6 +18,7 @@ from windlass_cluster.rollouts.upgrade.defaults import (
     runtime_handlers,
     servers,
     source_ranges,
+    user_levels,
 )
 from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 
@@ -31,6 +32,7 @@ CHECKS: list[Callable[[Survey], Iterator[str]]] = [
     runtime_handlers.find,
     servers.find,
     source_ranges.find,
+    user_levels.find,
 ]
 
 

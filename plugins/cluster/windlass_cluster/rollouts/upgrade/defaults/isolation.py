@@ -31,14 +31,7 @@ def find(survey: Survey) -> Iterator[str]:
     """Yield the pods that would lose a server in a user's namespace."""
     if survey.cluster.joined:
         return
-    granted = {
-        _namespace(binding) for binding in survey.everything(f"{RBAC}/rolebindings") if is_writers_binding(binding)
-    }
-    of_users = {
-        namespace["metadata"]["name"]: namespace
-        for namespace in survey.everything(NAMESPACES)
-        if namespace["metadata"]["name"] in granted or {CREATED_FOR, HAS_USERS} & labels_of(namespace).keys()
-    }
+    of_users = namespaces_of_users(survey)
     for name, namespace in of_users.items():
         policies = [policy for policy in survey.everything(POLICIES) if _namespace(policy) == name]
         earlier = next((policy for policy in policies if policy["metadata"]["name"] == ISOLATION_POLICY), None)
@@ -46,6 +39,17 @@ def find(survey: Survey) -> Iterator[str]:
             yield from _lost_neighbours(survey, name, [policy for policy in policies if policy is not earlier])
         elif earlier is None and HAS_USERS not in labels_of(namespace) and not is_accepted(namespace):
             yield from _lost_clients(survey, namespace, policies, set(of_users))
+
+
+def namespaces_of_users(survey: Survey) -> dict[str, Obj]:
+    """Return by name the namespaces that `users add` created, or gave to a user who may do more than read."""
+    bindings = survey.everything(f"{RBAC}/rolebindings")
+    granted = {_namespace(binding) for binding in bindings if is_writers_binding(binding)}
+    return {
+        namespace["metadata"]["name"]: namespace
+        for namespace in survey.everything(NAMESPACES)
+        if namespace["metadata"]["name"] in granted or {CREATED_FOR, HAS_USERS} & labels_of(namespace).keys()
+    }
 
 
 def _namespace(obj: Obj) -> str:
@@ -74,7 +78,7 @@ def _lost_clients(survey: Survey, namespace: Obj, policies: list[Obj], of_users:
     if clients:
         yield (
             f"namespace {name} of a user would be isolated, but {name_objects('pod', clients)} names one of its "
-            f"servers. Admit the clients with a NetworkPolicy there, leave the namespace open with `windlass label "
+            f"servers. Admit the clients with a NetworkPolicy there, leave the namespace open with `kubectl label "
             f"namespace {name} {HAS_USERS}=true`, or accept that with {how_to_accept('namespace', namespace)}"
         )
 

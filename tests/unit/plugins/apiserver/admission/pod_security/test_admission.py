@@ -28,8 +28,8 @@ class Reader:
         return {"metadata": {"name": "ns", "labels": self.labels}}
 
     def list(self, resource, namespace=""):
-        assert (resource, namespace) == ("pods", "ns")
-        return self.pods
+        assert namespace == "ns"
+        return {"pods": self.pods, "services": []}[resource]
 
 
 def validate(

@@ -88,6 +88,7 @@ from windlass_hostagent.server.app import build_app
 from windlass_hostagent.server.https import make_config, serve
 from windlass_hostagent.server.rotation import Rotation
 from windlass_hostagent.services.balancing import start_balancing
+from windlass_hostagent.services.firewall_record import FirewallRecord
 from windlass_hostagent.services.protected_addresses import ProtectedAddresses
 from windlass_hostagent.services.proxier import ServiceProxier
 from windlass_hostagent.shutdown.triggers import halt_when_needed
@@ -565,6 +566,8 @@ class HostAgent:
         )
         proxier.note_node(context.node or node)
         group.create_task(proxier.run(), name="proxier")
+        record = FirewallRecord(context, driver, config.pod_cidrs, self._nodes.list if self._nodes else list)
+        group.create_task(record.run(), name="firewall-record")
         start_balancing(group, context, driver, proxier, lease, reachability=reachability)
 
     def _start_probing(self, group: asyncio.TaskGroup, slices: Informer) -> ReachabilityMonitor | None:

@@ -10,7 +10,7 @@ import re
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import pytest
@@ -19,6 +19,7 @@ from tests.support.links import without_carrier
 from tests.support.waiting import wait_until
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import NetworkNamespaces, private_network
+from windlass_kinds.objects.firewalls import CLOSED_PORTS
 
 pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox]
 ROOT = Path(__file__).parents[2]
@@ -167,6 +168,43 @@ def test_node_ports_host_ports_and_load_balancers_respond(machine):
     wait_until(lambda: machine.curl("http://127.0.0.1:8082/") == "client\n")
 
 
+@contextmanager
+def denying_firewall():
+    run("iptables", "-I", "INPUT", "-i", "lo", "-j", "ACCEPT")
+    run("iptables", "-P", "INPUT", "DROP")
+    try:
+        yield
+    finally:
+        run("iptables", "-P", "INPUT", "ACCEPT")
+        run("iptables", "-D", "INPUT", "-i", "lo", "-j", "ACCEPT")
+
+
+@pytest.mark.usefixtures("in_pod")
+def test_a_closed_port_is_reported_once_with_the_command_that_opens_it(machine):
+    """The load balancer with a private address and the host port on loopback are not reported."""
+
+    def page():
+        return machine.curl(f"http://{HOST}:30083/", source=machine.lan)
+
+    def printed_commands(*arguments, **options):
+        done = machine.windlass(*arguments, check=False, **options)
+        return re.findall("`(iptables .*)`", done.stdout + done.stderr)
+
+    command = "iptables -I INPUT -p tcp --dport 30083 -j ACCEPT"
+    spec = {"type": "NodePort", "selector": {"app": "hello"}, "ports": [{"port": 8080, "nodePort": 30083}]}
+    manifest = json.dumps({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "closed"}, "spec": spec})
+    with denying_firewall(), ExitStack() as stack:
+        wait_until(lambda: CLOSED_PORTS in machine.get("nodes")["items"][0]["metadata"].get("annotations", ()))
+        assert printed_commands("apply", "-f", "-", "--wait", input=manifest) == [command]
+        stack.callback(machine.kubectl, "delete", "service/closed")
+        assert printed_commands("why") == [command]
+        assert page() == ""
+        run(*command.split())
+        stack.callback(run, *command.replace("-I", "-D").split())
+        wait_until(lambda: "Hello" in page())
+        wait_until(lambda: printed_commands("why") == [])
+
+
 def test_the_api_is_closed_to_the_lan(machine):
     run(*machine.lan, "ip", "route", "add", machine.node_ip, "via", HOST)
     assert wait_until(lambda: machine.curl(f"https://{machine.node_ip}:6443/livez")) == "ok"
@@ -181,11 +219,7 @@ def test_the_ingress_is_turned_on_and_off_and_passes_the_firewall(machine):
 
     with socket.create_server(("127.0.0.1", 443)):
         assert "127.0.0.1:443: the port is in use" in machine.windlass("up", "--ingress", check=False).stderr
-    with ExitStack() as firewall:
-        firewall.callback(run, "iptables", "-P", "INPUT", "ACCEPT")
-        firewall.callback(run, "iptables", "-D", "INPUT", "-i", "lo", "-j", "ACCEPT")
-        run("iptables", "-I", "INPUT", "-i", "lo", "-j", "ACCEPT")
-        run("iptables", "-P", "INPUT", "DROP")
+    with denying_firewall():
         assert f"ingress: http://{HOST}, https://{HOST}\n" in machine.windlass("up", "--ingress").stdout
         for place in (("127.0.0.1", ()), (machine.node_ip, ()), (HOST, machine.lan)):
             wait_until(lambda place=place: status(*place) == "404")

@@ -13,7 +13,7 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import INGRESSES, NODES, SERVICES
 from windlass.client.client import Client
 from windlass.client.manifests import ObjectResult
-from windlass.client.rollout.diagnosis import Diagnoser, Report
+from windlass.client.rollout.diagnosis import CLOSED_BY_FIREWALL, Diagnoser, Report
 from windlass.clock import Clock
 from windlass.errors import ApiError, ForbiddenError
 
@@ -50,6 +50,8 @@ async def _works(target: ObjectResult, diagnoser: Diagnoser, report: Report, clo
         pending = _about_routing(diagnosis["pending"])
         for problem in problems:
             diagnoser.report_problem(problem, with_evidence=True)
+        # The nodes still reach such a port, and it says nothing about what is pending.
+        problems = [problem for problem in problems if problem["reason"] != CLOSED_BY_FIREWALL]
         if problems or not pending:
             return not any(entry["severity"] == "error" or entry["object"]["kind"] == "Service" for entry in problems)
         if clock.monotonic() >= deadline:

@@ -10,6 +10,7 @@ from windlass.client.manifests import ObjectResult
 from windlass.errors import ApiError, ForbiddenError, NotFoundError
 
 PATH = "/windlass.dev/diagnosis"
+CLOSED_BY_FIREWALL = "ClosedByFirewall"
 NO_ROUTE = "note: the API server offers no diagnosis, so the wait goes by status alone and cannot name causes"
 SIMULATED = "note: this cluster only simulates containers (runtime hollow), so the application does not really run"
 
@@ -44,6 +45,7 @@ class Diagnoser:
         self.is_simulated = self.is_simulated or diagnosis["simulated"]
         for skipped in diagnosis["skipped"]:
             self._once(f"note: not checked: {skipped['resource']}: {skipped['message']}", key=skipped["resource"])
+        diagnosis["problems"] = [problem for problem in diagnosis["problems"] if not _repeats_warning(problem, target)]
         return diagnosis
 
     def report_problem(self, problem: Obj, *, with_evidence: bool = False) -> None:
@@ -59,6 +61,12 @@ class Diagnoser:
             self._reported.add(key or line)
             self._report(line)
         return is_new
+
+
+def _repeats_warning(problem: Obj, target: ObjectResult) -> bool:
+    """Return whether the apply has already warned of this closed port, on the same nodes."""
+    clause = problem["cause"].lower().removesuffix(".") + ";"
+    return problem["reason"] == CLOSED_BY_FIREWALL and any(warning.startswith(clause) for warning in target.warnings)
 
 
 def describe_problem(problem: Obj) -> Iterator[str]:

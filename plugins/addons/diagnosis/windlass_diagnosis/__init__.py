@@ -3,7 +3,8 @@
 The diagnosis runs in the API server, so that `windlass why`, `apply --wait`, `status`, the dashboard and curl all get
 the same result. It keeps no state and has no permissions of its own: each request reads the cluster as its caller
 (`reader`), and passes every object to the checks for its resource (`checks`). Status and Events only show where to
-look, because they outlast the fault. Where it can, a check confirms the cause in the current objects.
+look, because they outlast the fault. Where it can, a check confirms the cause in the current objects. Only the
+nodes' firewalls come from the server's cache, so that a user who may not read Nodes learns of a closed port too.
 
 Other plugins add checks and wording with the names below; see docs/extend/api_server.md.
 """

@@ -10,7 +10,7 @@ from windlass import Clock, Obj, Resource
 from windlass.aio import contained
 from windlass.apis.resources import PLUGINREPORTS, PODS
 from windlass.logs import get_logger
-from windlass_diagnosis.checks import add_ons, deleted, plugins
+from windlass_diagnosis.checks import add_ons, deleted, firewalls, plugins
 from windlass_diagnosis.checks.finalizers import stuck_deletion
 from windlass_diagnosis.checks.workloads import ROLLOUT_STUCK
 from windlass_diagnosis.formats import reworded, wording_of
@@ -115,7 +115,7 @@ class Examination:
                 notes.append(entry)
         if limit and len(problems) > limit:
             self._cluster.skip("further problems", f"only {MAX_PROBLEMS} of {len(problems)} are listed; {NARROW}")
-        explained = {key.subject for key in problems}
+        explained = {key.subject for key in problems if key.reason != firewalls.REASON}  # that delays nothing
         return {
             "problems": list(problems.values())[:limit],
             **({"notes": notes[:MAX_PROBLEMS]} if notes else {}),
@@ -188,7 +188,7 @@ class Examination:
             finding = reworded(finding, wording)
             # A format may generate several Services for one thing, and each would repeat its problem.
             if kind == "Service":
-                first_reporter = self._reporters.setdefault((namespace, wording.title, _reason(finding)), name)
+                first_reporter = self._reporters.setdefault((namespace, wording.title, _topic(finding)), name)
                 if first_reporter != name:
                     return
         subject = _Subject(namespace, kind, name)
@@ -218,8 +218,11 @@ def _with_symptom(entry: Obj, symptom: Obj) -> Obj:
     return merged
 
 
-def _reason(finding: Finding) -> str:
-    return finding.reason if isinstance(finding, Problem) else ""
+def _topic(finding: Finding) -> str:
+    """Return what makes the findings of two Services the same. Each closed port has a command of its own."""
+    if not isinstance(finding, Problem):
+        return ""
+    return finding.cause if finding.reason == firewalls.REASON else finding.reason
 
 
 def _entry(problem: Problem) -> Obj:

@@ -11,11 +11,9 @@ from typing import Any, ClassVar
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first request
 from windlass import (
     Attributes,
-    Clock,
     CommandRegistration,
     Decision,
     DriverRegistration,
-    HttpContext,
     ObjectReader,
     UserInfo,
     hookimpl,
@@ -35,9 +33,10 @@ class _Hooks:
 class DiagnosisRoute:
     """The Falcon resource."""
 
-    def __init__(self, relay: Any, clock: Clock) -> None:
+    def __init__(self, relay: Any, server: ServerContext) -> None:
         self._relay = relay
-        self._clock = clock
+        self._server = server
+        self._firewalls: Any = None
         self._diagnose: Any = None
 
     async def on_get(self, req: Any, resp: Any) -> None:
@@ -45,9 +44,11 @@ class DiagnosisRoute:
         if self._diagnose is None:  # in a thread: with the API client, the import takes a few tenths of a second
             module = await asyncio.to_thread(importlib.import_module, "windlass_diagnosis.request")
             self._diagnose = module.diagnose
+            self._firewalls = module.NodeFirewalls(self._server.reader)
         scope: dict[str, Any] = {name: req.get_param(name) or "" for name in ("namespace", "kind", "name")}
         scope["is_unlimited"] = req.get_param("all") == "true"
-        resp.media = await self._diagnose(req.context.client, self._clock, self._relay, **scope)
+        scope["firewalls"] = self._firewalls
+        resp.media = await self._diagnose(req.context.client, self._server.clock, self._relay, **scope)
         resp.cache_control = ["no-store"]
 
 
@@ -85,18 +86,18 @@ def register_diagnosis_checks() -> Sequence[hooks.Check]:
 
 
 @hookimpl
-def register_routes() -> Sequence[DriverRegistration | ServerRegistration[Any]]:
+def register_routes() -> Sequence[ServerRegistration[Any]]:
     """Register the routes."""
     relay = _Hooks.relay
 
-    def build(context: HttpContext) -> Mapping[str, DiagnosisRoute]:
-        return {PATH: DiagnosisRoute(relay, context.clock)}
+    def build(server: ServerContext) -> Mapping[str, DiagnosisRoute]:
+        return {PATH: DiagnosisRoute(relay, server)}
 
     def build_backups(server: ServerContext) -> Mapping[str, object]:
         return {scheduled_backups.PATH: scheduled_backups.ScheduledBackupsRoute(server)}
 
     return [
-        DriverRegistration("diagnosis", build, "explains why objects do not work"),
+        ServerRegistration("diagnosis", build, "explains why objects do not work"),
         ServerRegistration("windlass-scheduled-backups", build_backups, "reports the backups of all API servers"),
     ]
 

@@ -18,6 +18,7 @@ from windlass.client import Client, list_pages
 from windlass.clock import is_future, parse_rfc3339
 from windlass.errors import BadRequestError
 from windlass.typed import ObjectT
+from windlass_kinds.objects.firewalls import NodeFirewalls
 
 T = TypeVar("T")
 MAX_LOOKUPS = 1000
@@ -50,6 +51,8 @@ class ClusterReader:
     """What a check may read besides its object. Results are shared between checks, and must not be changed."""
 
     wording_hook: Callable[..., object] = staticmethod(lambda **_: None)
+    firewalls: NodeFirewalls | None = None
+    """Does not need the right to read Nodes, because it tells only about the ports of an object that the caller has."""
 
     def __init__(
         self, client: Client, clock: Clock, *, is_narrow: bool = False, subject: Mapping[str, str] | None = None

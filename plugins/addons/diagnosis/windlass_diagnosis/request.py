@@ -28,6 +28,7 @@ from windlass_diagnosis.hooks import Check
 from windlass_diagnosis.owners import WORKLOADS
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_diagnosis.related import related
+from windlass_kinds.objects.firewalls import NodeFirewalls
 
 FINALIZERS_ONLY: Mapping[str, Resource] = {"ConfigMap": CONFIGMAPS, "PersistentVolume": PERSISTENTVOLUMES}
 """Kinds without a check of their own, whose metadata is read to find stuck deletions."""
@@ -63,6 +64,7 @@ async def diagnose(  # noqa: PLR0913 - the parameters of the route
     kind: str = "",
     name: str = "",
     is_unlimited: bool = False,
+    firewalls: NodeFirewalls | None = None,
 ) -> Obj:
     """Return the response for the cluster, a namespace, one object, or whatever has a name. Raises 400 and 404."""
     if kind and not name:
@@ -71,6 +73,7 @@ async def diagnose(  # noqa: PLR0913 - the parameters of the route
     subject = _subject(resource, name, namespace)
     cluster = ClusterReader(client, clock, is_narrow=bool(namespace or name), subject=subject)
     cluster.wording_hook = hooks.diagnosis_wording
+    cluster.firewalls = firewalls
     examination = Examination(_checks(hooks.register_diagnosis_checks, cluster), cluster, clock)
     if resource is None and name:
         found = await _examine_named(examination, cluster, name, namespace)

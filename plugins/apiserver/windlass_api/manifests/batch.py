@@ -51,6 +51,7 @@ from windlass_api.manifests.ownership import OF_OTHER_FILES, Membership, Ownersh
 from windlass_api.manifests.releasing import NOT_CREATED, release, set_labels
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
+from windlass_kinds.objects.firewalls import NodeFirewalls
 
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 _OWN_RECORDS = frozenset(RECORDS) - {PART_OF}
@@ -81,7 +82,15 @@ class Batch:
     Objects that are not finished at `deadline`, in event loop time, fail with a timeout.
     """
 
-    def __init__(self, subrequests: Subrequests, options: Options, deadline: float, sources: KindSources) -> None:
+    def __init__(
+        self,
+        subrequests: Subrequests,
+        options: Options,
+        deadline: float,
+        sources: KindSources,
+        firewalls: NodeFirewalls,
+    ) -> None:
+        self._firewalls = firewalls
         self._sources = sources
         self._subrequests = subrequests
         self._options = options
@@ -168,6 +177,7 @@ class Batch:
         result.warnings += warnings_in(response.headers)
         result.warnings += helm_hooks.hook_warnings(manifest.obj)
         result.warnings += surprises.leftover_key_warnings(manifest.obj, before or {}, applied)
+        result.warnings += [f"{one.cause}; to open it, {one.remedy}" for one in self._firewalls.closures(applied)]
         result.applied = applied if self._options.include_object else None
         result.uid = "" if self._options.dry_run else applied["metadata"].get("uid", "")
         if response.status == 201:

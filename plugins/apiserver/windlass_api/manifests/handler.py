@@ -21,6 +21,7 @@ from windlass_api.flowcontrol.ticket import Ticket
 from windlass_api.manifests.access import check_may_write
 from windlass_api.manifests.body import Converter, read_body
 from windlass_api.manifests.results import MANIFESTS
+from windlass_kinds.objects.firewalls import NodeFirewalls
 
 BODY_LIMIT_FACTOR = 3
 """Operators ship bundles of CRDs that are larger than one object may be."""
@@ -35,6 +36,7 @@ class ManifestsHandler:
         config = server.settings
         self._formats = formats
         self._server = server
+        self._firewalls = NodeFirewalls(server.reader)
         self._max_bytes = config.max_body_bytes * BODY_LIMIT_FACTOR
         self._seconds = config.request_timeout_seconds * TIME_SHARE
         # Each one keeps its parsed objects in memory until it ends.
@@ -57,7 +59,7 @@ class ManifestsHandler:
             converter = Converter(self._formats, _format_request(request), check)
             parsed = await offload(read_body, body, request.header(b"content-type"), self._max_bytes, converter)
             submission = Submission(request, *parsed)
-        status, summary = await submission.run(self._server.registries.sources, deadline)
+        status, summary = await submission.run(self._server.registries.sources, self._firewalls, deadline)
         return ApiResponse(orjson.dumps(summary, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE), status)
 
 

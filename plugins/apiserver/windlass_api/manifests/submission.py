@@ -23,6 +23,7 @@ from windlass_api.manifests.ownership import Ownership
 from windlass_api.manifests.pruning import Pruner
 from windlass_api.manifests.results import Result, summarize
 from windlass_api.manifests.subrequests import Subrequests
+from windlass_kinds.objects.firewalls import NodeFirewalls
 
 _NAME_OF_PATHS = re.compile(r"(.*-)?[0-9a-f]{16}")
 
@@ -82,10 +83,11 @@ class Submission:
         # The commands of 0.3.0 and 0.4.0 do not send `named` with the names that they derive from paths and projects.
         return bool(name) and not request.value("origin") and not _NAME_OF_PATHS.fullmatch(name)
 
-    async def run(self, sources: KindSources, deadline: float) -> tuple[int, Obj]:
+    async def run(self, sources: KindSources, firewalls: NodeFirewalls, deadline: float) -> tuple[int, Obj]:
         """Return the HTTP status and the body of the response."""
         apply_set = self._apply_set
-        results = await self._process(Batch(self._subrequests, self._options, deadline, sources), deadline)
+        batch = Batch(self._subrequests, self._options, deadline, sources, firewalls)
+        results = await self._process(batch, deadline)
         failed = [result for result in results if result.error and result.manifest.document]
         if failed:
             from windlass_api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it

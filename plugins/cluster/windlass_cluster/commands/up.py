@@ -160,6 +160,7 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     metavar="HTTP:HTTPS",
     callback=check_ports,
     help=f"Serve Ingresses on every address of this machine, at these ports ({DEFAULT_PORTS} when none are given). "
+    "Opens them in the machine's firewall. "
     "Also works on a running cluster.",
 )
 @click.option("--no-ingress", is_flag=True, help="Stop serving Ingresses on this machine.")

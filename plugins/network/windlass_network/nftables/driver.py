@@ -123,6 +123,11 @@ class NftablesProxy:
         """The rules of the host's firewall that apply to published ports."""
         return self._gate.filters
 
+    @property
+    def host_filters_changed(self) -> asyncio.Event:
+        """Set when `host_filters` has changed. Its reader clears it."""
+        return self._gate.filters_changed
+
     async def _sync_gate(self) -> None:
         with entered(self._nft.namespace):
             links = link_names()

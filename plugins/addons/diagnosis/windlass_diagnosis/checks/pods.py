@@ -10,6 +10,7 @@ from windlass_diagnosis.checks import (
     claims,
     devices,
     exits,
+    firewalls,
     images,
     probes,
     references,
@@ -67,6 +68,7 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
 async def _in_any_state(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
     """Return the problems that a pod's phase and its containers' states do not show."""
     found = await volumes.unhealthy(pod, cluster) + await exits.process_limit(pod, cluster)
+    found += firewalls.closed_ports(pod, cluster)
     conflicts = await cluster.warnings(pod, "UnpackConflict") if UNPACK_VOLUMES in annotations_of(pod) else ()
     if conflicts:
         cause = "It runs without the newest copy of your files."

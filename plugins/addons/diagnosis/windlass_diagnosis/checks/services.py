@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from windlass import Obj, ObjView
 from windlass.apis.resources import ENDPOINTSLICES, PODS
 from windlass.objects import SUFFIX_ALPHABET, annotations_of, labels_of
-from windlass_diagnosis.checks import backends, contests
+from windlass_diagnosis.checks import backends, contests, firewalls
 from windlass_diagnosis.owners import WORKLOADS, pods_of, template_of
 from windlass_diagnosis.ports import (
     named_ports,
@@ -39,6 +39,8 @@ async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
         return
     if _lacks_address(service):
         yield await _explain_missing_address(service, cluster)
+    for problem in firewalls.closed_ports(service, cluster):
+        yield problem
     if _has_ports_on_nodes(service):
         for problem in await _ports_in_use(service, cluster):
             yield problem

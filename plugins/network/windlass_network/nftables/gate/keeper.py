@@ -1,5 +1,6 @@
 """Keeps the gate's table in step with the host's firewall and with the cluster."""
 
+import asyncio
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -29,6 +30,7 @@ class Gate:
         self.watch = watch
         self._now = now
         self.filters: Sequence[Filter] = CLOSED
+        self.filters_changed = asyncio.Event()
         self._reloading_until: float | None = None
         self._planned: tuple[Sequence[Filter], Cluster] | None = None
         self._rule_counts: Counter[str] = Counter()
@@ -72,6 +74,7 @@ class Gate:
         self._reloading_until = None
         if filters != self.filters:
             log.info("host_firewall_read", filters=[f"IPv{one.version} {one.tool} {one.table}" for one in filters])
+            self.filters_changed.set()
         self.filters = filters
 
     async def _is_intact(self) -> bool:

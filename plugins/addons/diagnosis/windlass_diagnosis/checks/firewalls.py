@@ -1,0 +1,23 @@
+"""Published ports that a node's own firewall closes. The administrator may want that, so it is only a warning."""
+
+from collections.abc import Iterator
+
+from windlass import Obj
+from windlass_diagnosis.problem import Problem
+from windlass_diagnosis.reader import ClusterReader
+
+REASON = "ClosedByFirewall"
+
+
+def closed_ports(obj: Obj, cluster: ClusterReader) -> Iterator[Problem]:
+    """Yield the closed ports of a Service, or of a pod that has a node."""
+    if obj["kind"] == "Pod" and not _holds_ports(obj):
+        return
+    for closure in cluster.firewalls.closures(obj) if cluster.firewalls else ():
+        cause = f"{closure.cause[0].upper()}{closure.cause[1:]}."
+        details = {"port": closure.port, "command": " && ".join(closure.commands)}
+        yield Problem(REASON, cause, f"To open it, {closure.remedy}.", severity="warning", details=details)
+
+
+def _holds_ports(pod: Obj) -> bool:
+    return bool(pod["spec"].get("nodeName")) and pod["status"].get("phase") not in ("Succeeded", "Failed")

@@ -3,8 +3,9 @@
 from collections.abc import Iterator, Sequence
 
 from windlass.apimachinery.meta import labels_of
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_cluster.rollouts.upgrade.defaults.survey import Survey, how_to_accept, name_objects
+from windlass_kinds.objects.published_ports import pod_spec_of
 
 CHECKING_RUNTIMES = ("docker", "containerd", "cri-o", "hollow", "")
 """The node leaves the handler to these, as before. One without a name has not reported yet."""
@@ -51,21 +52,13 @@ def _users(survey: Survey, class_name: str, nodes: Sequence[Obj]) -> Iterator[st
     for kind, collection in WORKLOADS.items():
         users = []
         for workload in survey.objects(collection):
-            spec = _pod_spec(workload)
+            spec = pod_spec_of(workload)
             if spec.get("runtimeClassName") != class_name or _is_finished(workload) or _is_listed_by_owner(workload):
                 continue
             if any(_may_run_on(spec, node) for node in nodes):
                 users.append(workload)
         if users:
             yield name_objects(kind, users)
-
-
-def _pod_spec(workload: Obj) -> Obj:
-    spec: Obj = workload["spec"]
-    for key in ("jobTemplate", "template"):
-        if key in spec:
-            spec = spec[key].get("spec") or {}
-    return spec
 
 
 def _is_listed_by_owner(workload: Obj) -> bool:
@@ -80,7 +73,7 @@ def _is_finished(workload: Obj) -> bool:
     return has_ended or workload["spec"].get("replicas") == 0
 
 
-def _may_run_on(spec: Obj, node: Obj) -> bool:
+def _may_run_on(spec: ObjView, node: Obj) -> bool:
     if spec.get("nodeName"):
         return bool(spec["nodeName"] == node["metadata"]["name"])
     return bool((spec.get("nodeSelector") or {}).items() <= labels_of(node).items())

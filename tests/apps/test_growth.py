@@ -232,9 +232,8 @@ def test_a_conversion_that_is_interrupted_at_any_step_loses_nothing(machines):
         first.lose_power_before(f"{COMMANDS}.growth:retire_database", "convert")
         writer.wait_for_write()
         assert first.store_in_use == "zookeeper"
-        warning = first.windlass("convert").stderr
-        assert f"can be read from {first.data_dir}/state.db.converted-" in warning
-        assert not (first.data_dir / "state.db").exists()
+        assert f"{first.data_dir}/store-backups/before-conversion-" in first.windlass("convert").stdout
+        assert not list(first.data_dir.glob("state.db*"))
         writer.wait_for_write()
     writer.check(first.api)
     keeper.assert_untouched(first)

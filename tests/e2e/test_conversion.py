@@ -44,15 +44,15 @@ def test_a_killed_conversion_leaves_sqlite_serving_and_the_next_one_loses_no_wri
     assert "only control plane" in cluster.windlass("demote", check=False).stderr
 
     secret = base64.b64encode(VALUE.encode())
-    (kept,) = cluster.data_dir.glob("state.db*Z")
     transactions = b"".join(path.read_bytes() for path in (cluster.data_dir / "zookeeper").rglob("log.*"))
-    assert secret not in kept.read_bytes()
     assert b"write-" in transactions
     assert secret not in transactions
 
-    assert f"can be read from {kept}" in converted.stderr
-    log = kept.rename(f"{kept}-wal")
-    assert f"`rm {log}" in cluster.windlass("doctor", check=False).stdout
-    for path in cluster.data_dir.glob("state.db.converted-*"):
-        path.unlink()
+    assert not list(cluster.data_dir.glob("state.db*"))
+    (backup,) = cluster.data_dir.glob("store-backups/before-conversion-*")
+    assert str(backup) in converted.stdout
     assert "can be read from" not in cluster.windlass("doctor", check=False).stdout
+    cluster.windlass("down", "--keep-pods")
+    key_file = f"--passphrase-file={cluster.data_dir}/state.key"
+    cluster.windlass("restore", str(backup), "--store=sqlite", key_file)
+    assert "store sqlite" in cluster.windlass("up", "--store=sqlite").stdout

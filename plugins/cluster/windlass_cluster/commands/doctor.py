@@ -35,8 +35,9 @@ from windlass_cluster.doctor.peers import check_peers
 from windlass_cluster.doctor.problems import read_diagnosis
 from windlass_cluster.doctor.volume_backups import BACKUPS_API, CLAIMS, check_backups
 from windlass_cluster.expiry import describe_expiry
-from windlass_cluster.growth.conversion import check_retired_database
+from windlass_cluster.growth.old_store import check_retired_database
 from windlass_cluster.images.busybox import ensure_busybox, other_nodes, usable_nodes
+from windlass_cluster.joining.prepared import check_prepared_ca
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable

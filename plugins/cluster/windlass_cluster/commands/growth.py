@@ -9,7 +9,6 @@ from windlass.cli.local.cluster import changed_options
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address
-from windlass.cli.local.output import warn
 from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
@@ -17,7 +16,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.restart import plan_again
 from windlass_cluster.commands.up import start
 from windlass_cluster.growth import preflight
-from windlass_cluster.growth.conversion import Conversion, check_retired_database, retire_database
+from windlass_cluster.growth.conversion import Conversion
 from windlass_cluster.growth.demotion import (
     Demotion,
     cancel_promotion,
@@ -27,6 +26,7 @@ from windlass_cluster.growth.demotion import (
     restart_as_worker,
 )
 from windlass_cluster.growth.lock import changing
+from windlass_cluster.growth.old_store import retire_database
 from windlass_cluster.growth.watchdog import up_on_failure
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
@@ -51,7 +51,7 @@ def convert(store: str, node_ip: str, data_dir: DataDir, *, force: bool) -> None
     """Move this cluster from SQLite to ZooKeeper, so that it can have several control planes. Pods keep running.
 
     The API pauses for a few seconds. If the command is interrupted, the cluster continues on one of the two stores
-    with all its objects; run it again to finish. The SQLite file is kept.
+    with all its objects; run it again to finish. An encrypted backup replaces the SQLite file.
     """
     known, processes = _load(data_dir)
     preflight.check_convertible(known, store)
@@ -66,9 +66,6 @@ def convert(store: str, node_ip: str, data_dir: DataDir, *, force: bool) -> None
         start(converted, converted, data_dir, processes, drivers)
         processes.keep_running()
     click.echo(f"The cluster at {converted.server} uses ZooKeeper")
-    retired = check_retired_database(data_dir)
-    if retired:
-        warn(f"{retired.detail}; {retired.fix}")
     if converted.auto_node_ip and not converted.nodes:
         click.echo("Before other machines can join, give it a LAN address: windlass up --node-ip ADDRESS")
     else:

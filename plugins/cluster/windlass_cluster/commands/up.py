@@ -52,6 +52,7 @@ from windlass_cluster.commands.starting import (
 from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
 from windlass_cluster.doctor.memory import check_memory
 from windlass_cluster.encryption import switching
+from windlass_cluster.growth.old_store import replace_retired_databases
 from windlass_cluster.growth.preflight import check_api_port, check_objects_follow, is_opened_to_lan
 from windlass_cluster.hosts import simulated
 from windlass_cluster.joining.claiming import forget_claim
@@ -427,6 +428,7 @@ def start(
         cluster.save(data_dir)
         with caught_up(cluster, data_dir, processes, joins):
             start_cluster(cluster, data_dir, processes, drivers)
+        replace_retired_databases(data_dir)
     sync_ingress(cluster, known.ingress if known else "", data_dir, processes)
 
 

@@ -7,10 +7,8 @@ SQLite is only read: a failed conversion leaves nothing to undo but a copy in Zo
 After a power failure, `windlass up` or the systemd unit starts the cluster again.
 """
 
-import glob
 import io
 import os
-import shlex
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -22,11 +20,9 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress, report
 from windlass.clock import SystemClock
 from windlass.errors import ConfigError
-from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.store.backup import transfer
 from windlass.store.identity import IDENTITY
 from windlass.store.interface import Store, value_limit
-from windlass.store.sqlite.file import move_aside
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import start_member
@@ -102,23 +98,6 @@ class Conversion:
     @property
     def _target(self) -> StoreAccess:
         return StoreAccess.choose(self.data_dir, self.store, None)
-
-
-def retire_database(data_dir: DataDir) -> None:
-    """Rename the SQLite file of a converted cluster, so that `--store sqlite` cannot serve its outdated objects."""
-    if data_dir.database.exists():
-        label = SystemClock().now().strftime("converted-%Y%m%dT%H%M%SZ")
-        move_aside(data_dir.database, label)
-
-
-def check_retired_database(data_dir: DataDir) -> Finding | None:
-    """Return a warning while the SQLite file of a conversion, or its log, still exists."""
-    database = data_dir.database.resolve()  # it may be a link to another disk
-    paths = sorted(map(str, database.parent.glob(f"{glob.escape(database.name)}.converted-*")))
-    if not paths:
-        return None
-    detail = f"all Secrets from before the conversion can be read from {', '.join(paths)}"
-    return Finding(Level.WARNING, "SQLite", detail, f"take a new `windlass backup`, then run `rm {shlex.join(paths)}`")
 
 
 def _save_credentials(data_dir: DataDir) -> None:

@@ -22,6 +22,7 @@ from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.starting import supervised
 from windlass_cluster.growth import conversion, demotion, lock, preflight
 from windlass_cluster.growth.conversion import SYSTEM_NAMESPACE, Conversion
+from windlass_cluster.growth.old_store import retire_database
 from windlass_cluster.processes import ProcessTable, foreground
 from windlass_cluster.store.access import StoreAccess
 
@@ -119,7 +120,7 @@ def test_status_shows_a_conversion_that_was_interrupted_after_its_commit(steps, 
     assert "windlass convert" not in windlass(data_dir, "status")
     steps.run()
     assert "is outdated; run `windlass convert` with the cluster's --store" in windlass(data_dir, "status")
-    conversion.retire_database(data_dir)
+    retire_database(data_dir)
     assert "windlass convert" not in windlass(data_dir, "status")
 
 
@@ -144,7 +145,7 @@ def test_credentials_from_the_environment_are_saved_for_the_next_boot(steps, mon
 def test_the_retired_sqlite_file_is_kept_but_not_served(data_dir, source):
     source.marker.set()
     content = data_dir.database.read_bytes()
-    conversion.retire_database(data_dir)
+    retire_database(data_dir)
     (kept,) = data_dir.root.glob("state.db.converted-*Z")
     assert kept.read_bytes() == content
     with pytest.raises(WindlassError, match=r"state\.db is missing"):
@@ -240,7 +241,7 @@ def test_a_change_does_not_overwrite_that_of_another_command(data_dir):
 def test_a_demoted_machine_keeps_only_its_own_key(data_dir, source, capsys):
     issue_identities(data_dir, replace(CLUSTER, ingress="80:443"))
     data_dir.zookeeper_credentials.touch()
-    conversion.retire_database(data_dir)
+    retire_database(data_dir)
     (volume := data_dir.agent("n1") / "volumes").mkdir(parents=True)
     (worker := demotion.as_worker(CLUSTER, OTHER_SERVER)).save(data_dir)
     assert "the promotion or demotion of n1 is unfinished" in windlass(data_dir, "status")

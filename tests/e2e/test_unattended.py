@@ -31,6 +31,7 @@ def form_cluster(lan, order):
     for machine in machines.values():
         machine.wait_exited()
     assert not list(machines["a"].files.rglob("ca.key"))
+    assert (machines["cp"].host.data_dir / "pki/ca.key").read_text() != (prepared / "ca.key").read_text()
     for machine in machines.values():
         assert (machine.host.data_dir / "rollouts/default").read_text() == "accept"
     cluster = lan.internet.administrators_view(machines["cp"].host)

@@ -95,6 +95,9 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
         yield retired
     if cluster is not None:
         yield _certificates(cluster, data_dir)
+    prepared_ca = check_prepared_ca(data_dir)
+    if prepared_ca:
+        yield prepared_ca
     if cluster is None or not running:
         yield Finding(Level.SKIPPED, "cluster", f"no cluster is running in {data_dir.root}")
         return

@@ -28,7 +28,7 @@ from windlass.cli.local.recall import recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
 from windlass.config import PluginsConfig, load_config
-from windlass.errors import ConfigError, PluginError
+from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.tls import client_context
@@ -45,7 +45,15 @@ from windlass_cluster.growth.demotion import as_worker
 from windlass_cluster.growth.preflight import check_api_port
 from windlass_cluster.growth.returning import has_lost_its_role, is_registered, return_as_worker
 from windlass_cluster.joining import control_plane_keys
-from windlass_cluster.joining.bootstrap import FIXES, RANGES, JoinError, Joining, NotYetError, server_url
+from windlass_cluster.joining.bootstrap import (
+    FIXES,
+    RANGES,
+    JoinError,
+    Joining,
+    NotYetError,
+    known_authorities,
+    server_url,
+)
 from windlass_cluster.joining.claiming import note_machine
 from windlass_cluster.joining.network_choice import (
     DRIVER,
@@ -91,7 +99,7 @@ OTHERWISE_RECORDED = frozenset({"cluster_cidrs", "pod_cidr"})
 @click.option(
     "--ca-cert-hash",
     required=True,
-    help="Hash of the cluster CA's public key, as printed by `windlass token create`. Used to verify the API server.",
+    help="Hash from `windlass token create` or `windlass token prepare`, with which the API server is verified.",
 )
 @node_name_option
 @click.option(
@@ -195,11 +203,7 @@ def _join(
     given = context.params
     data_dir: DataDir = given["data_dir"]
     known = Cluster.load(data_dir)
-    if known is not None and not joining.is_trusted_by(data_dir):
-        raise ConfigError(
-            f"{data_dir.root} belongs to another cluster, or {joining.server} cannot be verified; "
-            f"check the command, choose another --data-dir, or remove it with {purge_command(data_dir)}"
-        )
+    joining = _verify_cluster(joining, data_dir, is_new=known is None)
     if known is not None:
         _recall_node(context, known, data_dir)
     else:
@@ -236,6 +240,23 @@ def _join(
     state = describe_readiness(cluster, data_dir)
     click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is {state}, runtime {cluster.runtime}")
     report_degradations(cluster, data_dir)
+
+
+def _verify_cluster(joining: Joining, data_dir: DataDir, *, is_new: bool) -> Joining:
+    """Return the arguments with the hash of the cluster's CA, if that is also the data directory's."""
+    if is_new:
+        return joining.with_endorsed_ca()
+    failure: type[WindlassError] = ConfigError
+    try:
+        joining = joining.with_endorsed_ca(known_authorities(data_dir))
+        if joining.is_trusted_by(data_dir):
+            return joining
+    except JoinError as error:
+        failure = type(error)  # a control plane that is not up yet is waited for
+    raise failure(
+        f"{data_dir.root} belongs to another cluster, or {joining.server} cannot be verified; "
+        f"check the command, choose another --data-dir, or remove it with {purge_command(data_dir)}"
+    )
 
 
 def _inherit_ranges(context: click.Context, joining: Joining) -> None:

@@ -73,10 +73,10 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 @click.option("--control-plane", is_flag=True, help="Also prepare a token and a key for further control planes.")
 def prepare(directory: Path, *, control_plane: bool) -> None:
-    """Write a CA and a token for a cluster that does not exist yet, so that machines can boot from fixed files.
+    """Write a key and a token for a cluster that does not exist yet, so that machines can boot from fixed files.
 
     Start the first control plane with `windlass up --prepared DIRECTORY`. A worker needs only the files `token` and
-    `ca-cert-hash`. The others give full control of the cluster.
+    `ca-cert-hash`. The key only vouches for the CA, which that control plane creates.
     """
     try:
         prepared.prepare(directory, control_plane=control_plane)

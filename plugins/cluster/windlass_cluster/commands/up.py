@@ -190,7 +190,7 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
 @click.option(
     "--prepared",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
-    help="Use the CA that `windlass token prepare` wrote to this directory, and admit machines with its tokens.",
+    help="Admit machines with the tokens and the hash that `windlass token prepare` wrote to this directory.",
 )
 @click.option(
     "--token-ttl",

@@ -6,6 +6,6 @@
    (`windlass_api/joins/node_joins.py`).
 3. The host agent starts with that certificate, as on every other node.
 
-`prepared` makes the CA and the token before the cluster exists. `resuming` brings a worker back at a new address, and
-`claiming` keeps a copy of its disk from taking its Node.
+`prepared` makes the token, and a key that vouches for the CA, before the cluster exists. `resuming` brings a worker
+back at a new address, and `claiming` keeps a copy of its disk from taking its Node.
 """

@@ -11,9 +11,9 @@ import shutil
 import socket
 import ssl
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -42,6 +42,7 @@ from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import addresses
+from windlass_cluster.joining.endorsement import ENDORSEMENT, is_endorsed
 
 TIMEOUT_SECONDS = 15.0
 INFO_NAMESPACE = "kube-public"
@@ -145,6 +146,13 @@ def _failure(server: str, path: str, code: int, response: bytes, fix: str = "") 
     return (NotYetError if is_passing else JoinError)(f"{server} rejected the request: {message}{fix}")
 
 
+def known_authorities(data_dir: DataDir) -> set[str]:
+    """Return the hashes of the CAs that a data directory trusts."""
+    with suppress(OSError, ValueError):
+        return authority_hashes((data_dir.pki / "ca.crt").read_bytes())
+    return set()
+
+
 @dataclass(frozen=True, slots=True)
 class Joining:
     """The arguments that `windlass token create` printed. The methods that send requests raise JoinError."""
@@ -153,10 +161,24 @@ class Joining:
     token: str
     ca_hash: str
 
+    def with_endorsed_ca(self, known: Collection[str] = ()) -> "Joining":
+        """Replace the hash of a prepared key with that of the CA for which it vouches. Any other hash is kept.
+
+        That key may have leaked since, so it never gives a machine another CA than one that it has in `known`.
+        """
+        if self.ca_hash in known:
+            return self
+        info = self._request(INFO_PATH, unverified_context())
+        _, _, found = self._parse_info(info)
+        if known and found not in known:
+            return self
+        is_vouched_for = is_endorsed(found, info["data"].get(ENDORSEMENT, ""), self.ca_hash)
+        return replace(self, ca_hash=found) if is_vouched_for else self
+
     def is_trusted_by(self, data_dir: DataDir) -> bool:
         """Return whether the data directory has the CA of the cluster to join, or one of its earlier CAs."""
-        with suppress(OSError, ValueError, JoinError):
-            known = authority_hashes((data_dir.pki / "ca.crt").read_bytes())
+        known = known_authorities(data_dir)
+        with suppress(JoinError):
             return self.ca_hash in known or not known.isdisjoint(self.read_info().get(REPLACED_CAS, "").split())
         return False
 
@@ -167,6 +189,11 @@ class Joining:
     def read_info(self) -> dict[str, str]:
         """Return the data of `cluster-info`, from the verified server."""
         return dict(self._request(INFO_PATH, client_context(self._read_authority()))["data"])
+
+    def published_server(self) -> str:
+        """Return the URL of a control plane at its Node address."""
+        server, _, _ = self._parse_info({"data": self.read_info()})
+        return server
 
     def read_secret(self, prefix: str, fixes: Mapping[int, str] | None = None) -> dict[str, Any]:
         """Return a Secret that belongs to the token."""
@@ -245,18 +272,21 @@ class Joining:
 
     def _read_authority(self) -> bytes:
         """Return the cluster's CA, after checking it against `--ca-cert-hash`."""
-        info = self._request(INFO_PATH, unverified_context())
+        _, authority, found = self._parse_info(self._request(INFO_PATH, unverified_context()))
+        if found != self.ca_hash:
+            raise JoinError(f"{self.server} does not match --ca-cert-hash: its CA has the hash {found}")
+        return authority
+
+    def _parse_info(self, info: Mapping[str, Any]) -> tuple[str, bytes, str]:
+        """Return the server, the CA and the CA's hash that a `cluster-info` claims."""
         try:
             (known,) = yaml.safe_load(info["data"]["kubeconfig"])["clusters"]
             authority = base64.b64decode(known["cluster"]["certificate-authority-data"])
-            found = certificate_key_hash(authority)
+            return str(known["cluster"]["server"]), authority, certificate_key_hash(authority)
         except (KeyError, TypeError, ValueError, yaml.YAMLError) as error:
             raise JoinError(
                 f"{self.server} returned no valid CA certificate in its cluster-info ConfigMap: {error}"
             ) from error
-        if found != self.ca_hash:
-            raise JoinError(f"{self.server} does not match --ca-cert-hash: its CA has the hash {found}")
-        return authority
 
     def _request(
         self,

@@ -1,7 +1,7 @@
-"""A CA and tokens that are made before their cluster, so that all machines can boot from fixed files.
+"""A key and tokens that are made before their cluster, so that all machines can boot from fixed files.
 
 The files stay on the control plane, and are passed to every `up`. So the cluster lists the tokens that it has had in a
-ConfigMap, and never stores one of them again.
+ConfigMap, and never stores one of them again. The key is in `ca.key`, but only vouches for the CA; see `endorsement`.
 """
 
 from contextlib import suppress
@@ -24,11 +24,14 @@ from windlass.cli.local.output import report, warn
 from windlass.client import Client
 from windlass.clock import rfc3339
 from windlass.errors import AlreadyExistsError, ConfigError, NotFoundError
+from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE, PATTERN, SECRET_PREFIX, new_token, token_data
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
 from windlass_cluster.joining import control_plane_keys
-from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE, RANGES
+from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE, RANGES, known_authorities
+from windlass_cluster.joining.endorsement import ENDORSEMENT, endorse, is_endorsed
 from windlass_cluster.joining.tokens import Invitations, Token, check_joins_are_served, check_reachable
 from windlass_cluster.volumes import purge_command
 
@@ -39,7 +42,7 @@ CERTIFICATE_KEY = "certificate-key"
 USED_TOKENS = "prepared-tokens"
 """The ConfigMap with the time at which each prepared token was stored, by its ID."""
 INSTALLED_CA = "prepared-ca"
-"""In the data directory: the hash of the prepared CA, which `windlass rotate-ca` may have replaced since."""
+"""In the data directory: the hash of the prepared key. Until release 0.6.0, that key became the CA's."""
 
 
 def prepare(directory: Path, *, control_plane: bool) -> None:
@@ -106,12 +109,13 @@ class Prepared:
             )
 
     def install_authority(self, data_dir: DataDir) -> None:
-        """Give a new data directory the CA."""
-        if not (data_dir.pki / "ca.crt").exists():
-            write_private(data_dir.pki / "ca.key", self.key)
-            write_private(data_dir.pki / "ca.crt", self.certificate)
+        """Create the CA of a new cluster, and vouch for it. No later CA is endorsed."""
         if not self._was_installed(data_dir):
             write_private(data_dir.root / INSTALLED_CA, certificate_key_hash(self.certificate).encode())
+        if not data_dir.cluster_file.exists():
+            authority = CertificateAuthority(data_dir.pki).certificate_path.read_bytes()
+            endorsement = endorse(certificate_key_hash(authority), self.certificate, self.key)
+            write_private(data_dir.root / ENDORSEMENT, endorsement.encode())
 
     def _was_installed(self, data_dir: DataDir) -> bool:
         with suppress(FileNotFoundError):
@@ -120,9 +124,12 @@ class Prepared:
 
     def admit_machines(self, cluster: Cluster, data_dir: DataDir) -> None:
         """Store the tokens that the running cluster has never had, and report the state of each."""
-        authorities = authority_hashes((data_dir.pki / "ca.crt").read_bytes())
-        if is_rotating(data_dir.pki) or certificate_key_hash(self.certificate) not in authorities:
-            warn(f"the CA in {self.directory} was replaced, so its tokens are not used; see `windlass token create`")
+        authorities = known_authorities(data_dir)
+        own_hash = certificate_key_hash(self.certificate)
+        endorsement = read_or_empty(data_dir.root / ENDORSEMENT)
+        is_current = any(found == own_hash or is_endorsed(found, endorsement, own_hash) for found in authorities)
+        if is_rotating(data_dir.pki) or not is_current:
+            warn(f"{self.directory} is for a replaced CA, so its tokens are not used; see `windlass token create`")
             return
         invitations = Invitations(cluster, data_dir)
 
@@ -130,11 +137,20 @@ class Prepared:
             await check_joins_are_served(client)
             stored = await _store_unused(client, invitations, self.tokens)
             if stored or not await _is_published(client):
-                await invitations.publish(client, **_unusual_ranges(cluster))
+                await invitations.publish(client, **_unusual_ranges(cluster), **{ENDORSEMENT: endorsement})
             for token in self.tokens:
                 report(f"The prepared token {token.identifier} {await _describe(client, token)}")
 
         connect(data_dir, data_dir.kubeconfig("admin")).run(work)
+
+
+def check_prepared_ca(data_dir: DataDir) -> Finding | None:
+    """Return a warning if an earlier release has made the prepared key the CA's, and it still is."""
+    prepared_hash = read_or_empty(data_dir.root / INSTALLED_CA)
+    if not prepared_hash or prepared_hash not in known_authorities(data_dir):
+        return None
+    detail = "its key is also in the files of `windlass token prepare`, which may be in this machine's user data"
+    return Finding(Level.WARNING, "CA", detail, "replace it with `windlass rotate-ca start`")
 
 
 async def _store_unused(client: Client, invitations: Invitations, tokens: tuple[Token, ...]) -> bool:

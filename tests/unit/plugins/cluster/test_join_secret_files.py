@@ -17,10 +17,10 @@ def join(tmp_path: Path, *options: str) -> tuple[int, str]:
 
 
 def test_token_is_read_from_its_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def read_info(joining: Joining) -> None:
+    def with_endorsed_ca(joining: Joining) -> None:
         raise JoinError(f"got <{joining.token}>")
 
-    monkeypatch.setattr(Joining, "read_info", read_info)
+    monkeypatch.setattr(Joining, "with_endorsed_ca", with_endorsed_ca)
     (tmp_path / "token").write_text(f"{TOKEN}\r\n")
     assert f"got <{TOKEN}>" in join(tmp_path, "--token-file", str(tmp_path / "token"))[1]
 

@@ -1,5 +1,6 @@
-"""A CA and tokens that are prepared before their cluster."""
+"""A key and tokens that are prepared before their cluster."""
 
+import json
 import shutil
 import stat
 from dataclasses import replace
@@ -16,7 +17,10 @@ from windlass.client import Client
 from windlass.errors import ConfigError
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE, SECRET_PREFIX
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.joining import prepared
+from windlass_cluster.commands.join import _verify_cluster
+from windlass_cluster.joining import bootstrap, prepared
+from windlass_cluster.joining.bootstrap import Joining, NotYetError, cluster_info, known_authorities
+from windlass_cluster.joining.endorsement import ENDORSEMENT, endorse, is_endorsed
 from windlass_cluster.joining.prepared import Prepared
 from windlass_cluster.joining.tokens import Invitations
 
@@ -74,11 +78,79 @@ def test_an_existing_ca_is_never_replaced(directory, data_dir):
 def test_a_cluster_starts_after_its_prepared_ca_was_rotated(directory, data_dir, capsys):
     files = Prepared.read(directory, None)
     files.install_authority(data_dir)
+    CLUSTER.save(data_dir)
     shutil.rmtree(data_dir.pki)
     CertificateAuthority(data_dir.pki)
     files.check(CLUSTER, data_dir)
+    files.install_authority(data_dir)
     files.admit_machines(CLUSTER, data_dir)
     assert "its tokens are not used" in capsys.readouterr().err
+
+
+def test_the_prepared_key_only_vouches_for_a_ca_that_the_machine_creates(directory, data_dir):
+    files = Prepared.read(directory, None)
+    files.install_authority(data_dir)
+    (own,) = known_authorities(data_dir)
+    files.check(CLUSTER, data_dir)  # as after an interrupted first start
+    files.install_authority(data_dir)
+    prepared_hash = certificate_key_hash(files.certificate)
+    assert known_authorities(data_dir) == {own} != {prepared_hash}
+    assert not [path for path in data_dir.root.rglob("*") if path.is_file() and files.key in path.read_bytes()]
+    assert is_endorsed(own, (data_dir.root / ENDORSEMENT).read_text(), prepared_hash)
+    assert prepared.check_prepared_ca(data_dir) is None
+
+
+def test_a_prepared_key_that_an_earlier_release_made_the_cas_is_reported(directory, data_dir):
+    shutil.copytree(directory, data_dir.pki, dirs_exist_ok=True)
+    assert prepared.check_prepared_ca(data_dir) is None
+    (data_dir.root / prepared.INSTALLED_CA).write_text((directory / "ca-cert-hash").read_text().strip())
+    assert "rotate-ca" in prepared.check_prepared_ca(data_dir).fix
+
+
+@pytest.mark.parametrize("text", ["", "[]", "{}", '{"certificate": 1}', '{"certificate": "x", "signature": ""}', None])
+def test_a_malformed_endorsement_vouches_for_nothing(text):
+    assert not is_endorsed("sha256:1", text, "sha256:2")
+
+
+@pytest.fixture
+def publish(directory, monkeypatch):
+    """Serve a cluster-info with a CA and an endorsement. Return a join with the prepared hash."""
+
+    def serve(pki, endorsement):
+        info = cluster_info("https://192.0.2.1:6443", (pki / "ca.crt").read_bytes())
+        info["data"][ENDORSEMENT] = endorsement
+        monkeypatch.setattr(bootstrap, "fetch", lambda *_, **__: (200, json.dumps(info).encode()))
+        return Joining("https://192.0.2.1:6443", "", (directory / "ca-cert-hash").read_text().strip())
+
+    return serve
+
+
+def test_a_machine_accepts_only_the_ca_that_the_prepared_key_has_signed(directory, data_dir, tmp_path, publish):
+    Prepared.read(directory, None).install_authority(data_dir)
+    genuine = (data_dir.root / ENDORSEMENT).read_text()
+    assert {publish(data_dir.pki, genuine).with_endorsed_ca().ca_hash} == known_authorities(data_dir)
+    other = CertificateAuthority(tmp_path / "other").directory
+    certificate = (other / "ca.crt").read_bytes()
+    self_made = endorse(certificate_key_hash(certificate), certificate, (other / "ca.key").read_bytes())
+    for endorsement in (genuine, self_made, ""):
+        with pytest.raises(bootstrap.JoinError, match="does not match --ca-cert-hash"):
+            publish(other, endorsement).with_endorsed_ca().read_info()
+
+
+def test_the_prepared_key_never_gives_a_node_another_ca(directory, data_dir, tmp_path, publish, monkeypatch):
+    files = Prepared.read(directory, None)
+    other = DataDir(tmp_path / "other")
+    other.prepare()
+    for one in (data_dir, other):
+        files.install_authority(one)
+    joining = publish(data_dir.pki, (data_dir.root / ENDORSEMENT).read_text())
+    assert {_verify_cluster(joining, data_dir, is_new=False).ca_hash} == known_authorities(data_dir)
+    assert joining.with_endorsed_ca(known_authorities(other)) == joining
+    with pytest.raises(ConfigError, match="belongs to another cluster"):
+        _verify_cluster(joining, other, is_new=False)
+    monkeypatch.setattr(bootstrap, "fetch", lambda *_, **__: (0, b"Connection refused"))
+    with pytest.raises(NotYetError, match="cannot be verified"):
+        _verify_cluster(joining, data_dir, is_new=False)
 
 
 def test_a_cluster_that_nobody_could_join_is_rejected(directory, data_dir, tmp_path):

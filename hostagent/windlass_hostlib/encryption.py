@@ -23,6 +23,8 @@ SETTING = "windlass.dev/encryption"
 """On a Node: the setting of the encrypted network, copied from that ConfigMap."""
 REPORT = "windlass.dev/wireguard"
 """On a Node: its public key and addresses."""
+TRUSTED = "windlass.dev/trusted-network"
+"""On that namespace, with the value `true`: the administrator accepts clear text between all nodes."""
 DEFAULT_PORT = 8473
 
 # In the state directory of the node's network.

@@ -47,7 +47,7 @@ def worker(cluster):
             ip -n {netns} link set eth0 up
             ip -n {netns} route add default via {SUBNET}.1
         """)  # fmt: skip
-        cluster.windlass("up", "--node-ip", ADDRESS)
+        cluster.windlass("up", "--node-ip", ADDRESS, "--no-encrypt")  # the worker reaches it through a gateway
         join = cluster.windlass("token", "create").stdout.split()[1:]
         machine.run(*windlass, *join, "--node-name", "worker", "--runtime", "process")
         cluster.wait_untainted()

@@ -21,6 +21,10 @@ def sites(tmp_path_factory):
         cp, worker = net.server("cp"), net.server("worker")
         ranges = ("--service-cidr=10.96.0.0/12", "--service-cidr=fd00:96::/108")
         cluster = net.start(cp, f"--config={root}/windlass.toml", *ranges)
+        with pytest.raises(AssertionError, match=r"a router is between .*`windlass up --encrypt`.*--no-encrypt"):
+            net.join(cp, worker)
+        assert not list(worker.data_dir.glob("pki/*"))
+        cp.windlass("up", "--no-encrypt")
         net.join(cp, worker)
         worker.sh("iptables -P FORWARD DROP")  # as Docker does
         yield SimpleNamespace(net=net, cp=cp, worker=worker, cluster=cluster, pods=Servers(cluster, cp, worker))

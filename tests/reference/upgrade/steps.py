@@ -37,6 +37,9 @@ def installed_cluster(outside, root, release=PREVIOUS_RELEASE):
 def start(cluster, options):
     server = cluster.server
     server(f"windlass up {options} --runtime docker --node-name server --node-ip {server.host.address}")
+    # A router is between the machines. This is the remedy that `upgrade` would name.
+    trusted = "{name: kube-system, annotations: {windlass.dev/trusted-network: 'true'}}"
+    server(f'echo "{{apiVersion: v1, kind: Namespace, metadata: {trusted}}}" | windlass apply -f -')
     join = server("windlass token create").splitlines()[0]
     cluster.worker(f"{join} --runtime process --node-name worker")
     wait_for_version(cluster, cluster.previous_version)

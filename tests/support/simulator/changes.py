@@ -21,7 +21,7 @@ def start(world, store="sqlite"):
     """Create a cluster with a StatefulSet and a backup repository."""
     first = world.new_machine("first")
     options = (f"--store={store}", f"--node-ip={first.host.address}", f"--config={world.config}")
-    first.windlass("up", "--runtime=process", *options)
+    first.windlass("up", "--runtime=process", "--no-encrypt", *options)  # a router is between the machines
     first.windlass("images", "push", world.image, "rows:1")
     _apply(world, stateful_set())
     world.ledger.deploy(DATABASE)

@@ -34,6 +34,7 @@ from windlass_pools.operations import Operation, Operations, backoff_seconds
 from windlass_pools.provider import CALL_SECONDS
 from windlass_pools.record import Record
 
+OTHER_NETWORK = "; from another network, that needs `windlass up --encrypt` or `--no-encrypt` first"
 LIST_SECONDS = 60.0
 CHANGING_LIST_SECONDS = 5.0
 REPEAT_DELETE_SECONDS = 30.0
@@ -241,7 +242,9 @@ class Pool:
             self._forget_failures()
             self._event("Normal", "MachineReady", f"{machine['name']} is ready")
         elif self.age(machine["created"]) >= seconds:
-            self._fail(machine, "FailedJoin", f"{machine['name']} was given up after {seconds} s: {machine['message']}")
+            hint = "" if node else OTHER_NETWORK
+            message = f"{machine['name']} was given up after {seconds} s: {machine['message']}{hint}"
+            self._fail(machine, "FailedJoin", message)
 
     async def _advance_draining(self, machine: Obj) -> None:
         name = machine["name"]

@@ -70,6 +70,7 @@ class NodeJoinStatus(ObjectSchema):
     certificate = Str("The certificate, PEM in base64.")
     source = Str("Of a dry run: the address from which the request came, unless a node forwarded it.")
     encryption = Str("Of a dry run: the setting of the encrypted network, if there is one.")
+    trusted_network = Str("Of a dry run: `true` if the administrator accepts clear text between the nodes.")
 
 
 class NodeJoin(ApiObject):
@@ -125,9 +126,7 @@ class NodeJoinHandler:
             raise invalid(NODE_JOINS, name, [FieldError("spec.request", f"Invalid value: {error}")]) from error
         moving = await self._reserve_name(context, join, fingerprint, source)
         if context.dry_run:  # it reserves no name, so it gets no certificate
-            setting = self._reader.get("configmaps", "kube-system", "windlass-encryption") or {}
-            view = {"source": self._outer_address(source), "encryption": (setting.get("data") or {}).get("setting")}
-            join["status"] = {name: value for name, value in view.items() if value}
+            join["status"] = self._preview(source)
         else:
             revoked = revocation_time(self._nodes.backend.cache.lookup, name)
             certificate = authority.certify_node(name, join["spec"]["addresses"], key, revoked)
@@ -136,6 +135,16 @@ class NodeJoinHandler:
                 await self._move(moving, join["spec"]["addresses"])
             join["status"] = {"certificate": base64.b64encode(certificate).decode()}
         return json_response(join, 201)
+
+    def _preview(self, source: str) -> dict[str, str]:
+        setting = self._reader.get("configmaps", "kube-system", "windlass-encryption") or {}
+        namespace = self._reader.get("namespaces", "", "kube-system") or {}
+        view = {
+            "source": self._outer_address(source),
+            "encryption": (setting.get("data") or {}).get("setting"),
+            "trustedNetwork": annotations_of(namespace).get("windlass.dev/trusted-network"),
+        }
+        return {name: value for name, value in view.items() if value}
 
     def _outer_address(self, source: str) -> str:
         """Return '' for the address of a control plane or its pods, which a request to the shared address may get."""

@@ -158,6 +158,8 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
     The processes run in the background. Stop them with `windlass down` and start them again with `windlass up`. Joining
     again gives a node a new certificate and its current address, and keeps its pods and volumes. That includes a
     control plane that was removed. On a worker, --control-plane promotes it.
+
+    A machine in another network joins only after `windlass up --encrypt` or `--no-encrypt` on a control plane.
     """
     token = _choose_secret(context, "token")
     if not token:

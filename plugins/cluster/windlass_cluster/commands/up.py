@@ -184,6 +184,7 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     "--encrypt/--no-encrypt",
     default=None,
     help="Encrypt the traffic between nodes with WireGuard, which also lets nodes join from behind a NAT. "
+    "--no-encrypt declares the network as trusted. Machines in another network need one of the two to join. "
     "Give it once, on any control plane. Also works on a running cluster.",
 )
 @click.option("--rotate-keys", is_flag=True, help="Give every node of an encrypted network a new WireGuard key.")

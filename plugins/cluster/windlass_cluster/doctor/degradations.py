@@ -13,6 +13,7 @@ from windlass.plugin.interfaces.prerequisites import Level
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import host
+from windlass_cluster.encryption.choice import report_clear_text
 from windlass_cluster.encryption.host import advice
 from windlass_cluster.expiry import REJOIN
 from windlass_cluster.lifecycle.machine import Machine
@@ -44,7 +45,8 @@ def of_machine(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
 
 def of_cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> list[str]:
     """Describe all degradations."""
-    return [*of_options(cluster, data_dir), *of_nodes(nodes), *advice(cluster, nodes)]
+    clear_text = report_clear_text(cluster, data_dir, nodes)
+    return [*of_options(cluster, data_dir), *of_nodes(nodes), *advice(cluster, nodes), *clear_text]
 
 
 def lost_address(cluster: Cluster, data_dir: DataDir) -> str:

@@ -1,1 +1,1 @@
-"""The commands' part of the encrypted network: turning it on and off, and showing its tunnels."""
+"""The commands' part of the encrypted network: whether it is needed, switching it, and showing its tunnels."""

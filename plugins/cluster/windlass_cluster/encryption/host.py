@@ -1,6 +1,5 @@
-"""Whether this machine can encrypt, whether it should, and the state of its tunnels."""
+"""Whether this machine can encrypt, and the state of its tunnels."""
 
-import ipaddress
 import time
 from collections.abc import Iterator, Sequence
 
@@ -12,7 +11,6 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import Cluster
 from windlass_hostlib.encryption import Stage, Tunnel, read_tunnels, setting_of
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
-from windlass_hostlib.reachability.topology import host_addresses
 
 
 def check_wireguard() -> None:
@@ -25,7 +23,7 @@ def check_wireguard() -> None:
 
 
 def advice(cluster: Cluster, nodes: Sequence[Obj]) -> Iterator[str]:
-    """Advise encryption if a plain node has a public address, and name a change that was interrupted."""
+    """Name a change of the encryption that was interrupted."""
     if not cluster.has_pod_network or cluster.network != "bridge":
         return
     stages = {setting_of(node).stage for node in nodes}
@@ -33,13 +31,6 @@ def advice(cluster: Cluster, nodes: Sequence[Obj]) -> Iterator[str]:
         yield (
             "the network is not fully encrypted; on a control plane, finish with `windlass up --encrypt` or "
             "`--no-encrypt`"
-        )
-    public = [address for node in nodes for address in host_addresses(node) if ipaddress.ip_address(address).is_global]
-    if public and stages == {Stage.OFF}:
-        where = " on a control plane" if cluster.joined else ""
-        yield (
-            f"the Node address {public[0]} is public, and traffic between nodes is not encrypted. "
-            f"Run `windlass up --encrypt`{where}"
         )
 
 

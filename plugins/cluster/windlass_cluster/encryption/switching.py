@@ -22,7 +22,8 @@ from windlass_hostlib import encryption
 from windlass_hostlib.encryption import REPORT, SETTING, Setting, Stage, report_of
 
 STAGES = list(Stage)
-CONFIG_MAPS = f"/api/v1/namespaces/{encryption.NAMESPACE}/configmaps"
+NAMESPACE_PATH = f"/api/v1/namespaces/{encryption.NAMESPACE}"
+CONFIG_MAPS = f"{NAMESPACE_PATH}/configmaps"
 SSH_PORT = 22
 STAGE_SECONDS = 45.0
 POLL_SECONDS = 0.2
@@ -66,10 +67,11 @@ class Switch:
         self._finish("The network between the nodes is encrypted")
 
     def turn_off(self) -> None:
-        """Return to the plain network."""
+        """Return to the plain network, and record that the administrator trusts it."""
         hidden = self._private_nodes()
         if hidden:
             raise WindlassError(f"only the encrypted network reaches {', '.join(hidden)}; remove such nodes first")
+        self._call("PATCH", NAMESPACE_PATH, {"metadata": {"annotations": {encryption.TRUSTED: "true"}}})
         for stage in reversed(STAGES[: STAGES.index(self._setting.stage)]):
             problems = self._enter(replace(self._setting, stage=stage), needs_tunnels=False)
             if problems:

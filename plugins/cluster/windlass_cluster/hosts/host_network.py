@@ -37,7 +37,7 @@ def used_networks() -> list[UsedNetwork]:
 
 
 def _addresses() -> Iterator[UsedNetwork]:
-    for link in _query("address", "show"):
+    for link in query("address", "show"):
         for entry in link.get("addr_info", ()):
             if "local" in entry:
                 address = f"{entry['local']}/{entry['prefixlen']}"
@@ -46,7 +46,7 @@ def _addresses() -> Iterator[UsedNetwork]:
 
 
 def _routes() -> Iterator[UsedNetwork]:
-    for route in _query("route", "show", "table", "all"):
+    for route in query("route", "show", "table", "all"):
         link = route.get("dev", "")
         # A route to loopback reaches no other machine; the Service proxy has one for its range.
         if route.get("type", "unicast") == "unicast" and route["dst"] != "default" and link != "lo":
@@ -111,7 +111,7 @@ def _is_announced(entry: dict[str, Any]) -> bool:
 
 def _entries(address: str) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
     """Yield each link that has an address, with the address's entry."""
-    for link in _query("address", "show"):
+    for link in query("address", "show"):
         yield from ((link, entry) for entry in link.get("addr_info", ()) if entry.get("local") == address)
 
 
@@ -135,7 +135,7 @@ def remove_node_address(address: str) -> None:
     """Remove the address, and the link with its last address. Safe to repeat. Raises ConfigError."""
     if not link_exists(NODE_LINK):
         return
-    links = _query("-4", "address", "show", "dev", NODE_LINK)
+    links = query("-4", "address", "show", "dev", NODE_LINK)
     present = {entry["local"] for link in links for entry in link.get("addr_info", ())}
     if not present - {address}:
         _ip("link", "delete", NODE_LINK)
@@ -148,7 +148,8 @@ def link_exists(name: str) -> bool:
     return name in {link for _, link in socket.if_nameindex()}
 
 
-def _query(*arguments: str) -> list[dict[str, Any]]:
+def query(*arguments: str) -> list[dict[str, Any]]:
+    """Return the result of `ip -json`. Raises ConfigError."""
     return list(json.loads(_ip("-json", *arguments) or "[]"))
 
 

@@ -1,5 +1,6 @@
 """What a worker settles before its agent starts again: that the Node is its own, and that it has the Node's address."""
 
+import json
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -9,7 +10,9 @@ from windlass.cli.local.output import report
 from windlass.cli.local.preflight import is_local_address
 from windlass.errors import ConfigError
 from windlass_api.certificates.api_hosts import addresses_of
+from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.encryption.choice import encrypts, trusts_network, worker_exposure
 from windlass_cluster.expiry import REJOIN, check_node_certificate, describe_expiry
 from windlass_cluster.hosts import host_network
 from windlass_cluster.joining.bootstrap import JoinError, NotYetError, move_node, source_address
@@ -21,10 +24,12 @@ from windlass_cluster.joining.claiming import (
     note_machine,
     required_absence,
 )
+from windlass_cluster.joining.node_address import reject_exposure
 from windlass_cluster.joining.waiting import keep_trying
 from windlass_cluster.lifecycle.machine import Machine
 from windlass_cluster.lifecycle.sequence import end_node_processes
 from windlass_cluster.processes import ProcessTable
+from windlass_hostlib.encryption import setting_of
 from windlass_hostlib.node_claims import is_superseded, own_claim
 
 WAIT_SECONDS = 120.0
@@ -156,8 +161,23 @@ class Resumption:
         is_elsewhere = bool(addresses) and self.known.node_ip not in addresses
         return is_elsewhere or is_superseded(node, own_claim(self.data_dir.agent(self.known.node_name)) or 0)
 
+    def _check_path(self, node: Cluster, server: str) -> None:
+        """Raise NotYetError while the new address is in another network, and the cluster has made no choice."""
+        reason = worker_exposure(node, self.data_dir)
+        if not reason:
+            return
+        with closing(node_api(self.known, self.data_dir, server)) as api:
+            code, body = api.fetch(f"/api/v1/nodes/{node.node_name}")
+            if code in (401, 404):  # the move is rejected too, with the remedy
+                return
+            if code != 200:
+                raise NotYetError(f"cannot read node {node.node_name} at {api.server}: {error_message(code, body)}")
+            if not encrypts(setting_of(json.loads(body))) and not trusts_network(api):
+                reject_exposure(node, reason)
+
     def _move(self, node: Cluster, server: str = "") -> None:
         servers = [server] if server else known_servers(node, self.data_dir)
+        keep_trying(partial(self._check_path, node, server), self.wait_seconds)
         keep_trying(partial(move_node, node, self.data_dir, servers), self.wait_seconds)
         end_node_processes(self.processes)
         node.save(self.data_dir)

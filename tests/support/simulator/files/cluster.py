@@ -47,7 +47,8 @@ def _start(cluster):
     with world.config.open("a") as file:
         file.write("[plugins.config.windlass-hostagent]\nnode_grace_period_seconds = 10\n")  # `fence` waits for it
     first = world.new_machine("first")
-    first.windlass("up", "--runtime=process", f"--node-ip={first.host.address}", f"--config={world.config}")
+    options = (f"--node-ip={first.host.address}", f"--config={world.config}")
+    first.windlass("up", "--runtime=process", "--no-encrypt", *options)  # a router is between the machines
     changes.join(world, "worker")
     cluster.wait_healthy()
     password = world.shared / "server-password"

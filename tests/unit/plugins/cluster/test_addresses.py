@@ -89,7 +89,7 @@ def test_name_servers_and_the_ssh_client_count_as_used(monkeypatch, tmp_path):
     resolver = tmp_path / "resolv.conf"
     resolver.write_bytes(b"# \xff\nnameserver 10.100.0.2\r\nnameserver fe80::1%eth0\nnameserver bad\n")
     monkeypatch.setattr(host_network, "RESOLVER_FILES", (resolver, tmp_path / "missing"))
-    monkeypatch.setattr(host_network, "_query", lambda *_: [])
+    monkeypatch.setattr(host_network, "query", lambda *_: [])
     monkeypatch.setenv("SSH_CONNECTION", "10.101.2.3 50000 192.0.2.1 22")
     assert [str(one.network) for one in host_network.used_networks()] == [
         "10.100.0.2/32",

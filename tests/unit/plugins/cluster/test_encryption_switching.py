@@ -8,7 +8,7 @@ import pytest
 from windlass import WindlassError
 from windlass_cluster.encryption import switching
 from windlass_cluster.encryption.host import advice, describe
-from windlass_hostlib.encryption import REPORT, SETTING, Report, Setting, Stage, Tunnel
+from windlass_hostlib.encryption import REPORT, SETTING, TRUSTED, Report, Setting, Stage, Tunnel
 
 CLUSTER = SimpleNamespace(port=6443, has_pod_network=True, network="bridge", joined="")
 
@@ -18,6 +18,7 @@ class Api:
 
     def __init__(self, stage=None, off=(), **reports):
         self.stored, self.stages, self.off, self.reports = stage and str(Setting(stage)), [], off, reports
+        self.annotations = {}
 
     def node(self, name):
         text = "" if Setting.parse(self.stored or "").stage is Stage.OFF else self.stored
@@ -30,6 +31,9 @@ class Api:
     def fetch(self, path, _headers, body, method):
         if path == "/api/v1/nodes":
             return 200, json.dumps({"items": list(map(self.node, self.reports))})
+        if path == switching.NAMESPACE_PATH:
+            self.annotations |= json.loads(body)["metadata"]["annotations"]
+            return 200, "{}"
         if method != "POST" and not self.stored:
             return 404, b""
         if body:
@@ -67,6 +71,7 @@ def test_a_node_without_tunnels_keeps_the_network_plain(report, problem):
     with pytest.raises(WindlassError, match=f"(?s)stays unencrypted.*node b: .*{problem}.*UDP port 8473"):
         switching.Switch(api, CLUSTER).turn_on()
     assert api.stages == ["prepared", "off"]
+    assert not api.annotations
 
 
 def test_only_an_encrypted_network_gets_new_keys():
@@ -76,18 +81,17 @@ def test_only_an_encrypted_network_gets_new_keys():
     assert Setting.parse(api.stored) == Setting(Stage.ON, 1)
 
 
-@pytest.mark.parametrize(
-    ("address", "stage", "expected"),
-    [
-        ("93.184.216.34", Stage.OFF, ["the Node address 93.184.216.34 is public"]),
-        ("93.184.216.34", Stage.ON, []),
-        ("192.168.1.10", Stage.OFF, []),
-        ("192.168.1.10", Stage.SWITCHED, ["the network is not fully encrypted"]),
-    ],
-)
-def test_a_public_address_and_an_interrupted_change_get_advice(address, stage, expected):
-    node = Api(stage, a={}).node("a") | {"status": {"addresses": [{"type": "InternalIP", "address": address}]}}
-    assert [text.replace(";", ",").partition(",")[0] for text in advice(CLUSTER, [node])] == expected
+@pytest.mark.parametrize(("stage", "expected"), [(Stage.OFF, 0), (Stage.ON, 0), (Stage.SWITCHED, 1)])
+def test_an_interrupted_change_gets_advice(stage, expected):
+    found = [text.partition(";")[0] for text in advice(CLUSTER, [Api(stage, a={}).node("a")])]
+    assert found == ["the network is not fully encrypted"] * expected
+
+
+@pytest.mark.parametrize("stage", [None, Stage.ON])
+def test_turning_it_off_declares_the_network_as_trusted(stage):
+    api = Api(stage, a={})
+    switching.Switch(api, CLUSTER).turn_off()
+    assert api.annotations == {TRUSTED: "true"}
 
 
 def test_a_tunnel_that_is_down_names_what_to_open():

@@ -32,7 +32,8 @@ def test_a_machine_that_never_joins_is_deleted_and_reported(pooled):
     assert len(pooled.tokens()) == 1
     cluster.advance(32)
     assert (pooled.cloud.machines, pooled.tokens()) == ({}, [])
-    assert pooled.status()["failure"] == f"{name} was given up after 30 s: it has not joined"
+    hint = "from another network, that needs `windlass up --encrypt` or `--no-encrypt` first"
+    assert pooled.status()["failure"] == f"{name} was given up after 30 s: it has not joined; {hint}"
     assert "FailedJoin" in reasons(cluster)
     assert pooled.status()["failure"] in pooled.problems()["MachineFailed"]["evidence"]
     assert pooled.wait_of("web") == "PoolFailing"

@@ -13,6 +13,7 @@ from windlass.auth.revocation import is_revoked
 from windlass.certificates import certified_hosts
 from windlass_api.certificates.api_hosts import addresses_of
 from windlass_api.joins.node_joins import NodeJoinHandler
+from windlass_hostlib.encryption import TRUSTED
 
 JOINS = "/apis/windlass.dev/v1/nodejoins"
 BOOTSTRAPPER = {"user": "system:bootstrap:abcdef", "groups": ("system:bootstrappers", "system:authenticated")}
@@ -66,6 +67,13 @@ async def test_a_dry_run_gets_no_certificate(api, join):
     tried = await join(path=f"{JOINS}?dryRun=All")
     assert (tried.status, tried.json["status"]) == (201, {"source": "127.0.0.1"})
     assert (await api.call("GET", "/api/v1/nodes/new")).status == 404
+
+
+async def test_a_dry_run_shows_whether_the_network_is_trusted(api, join):
+    namespace = await api.get("/api/v1/namespaces/kube-system")
+    annotated = {"metadata": {**namespace["metadata"], "annotations": {TRUSTED: "true"}}}
+    await api.ok("PUT", "/api/v1/namespaces/kube-system", namespace | annotated)
+    assert (await join(path=f"{JOINS}?dryRun=All")).json["status"]["trustedNetwork"] == "true"
 
 
 async def test_an_address_is_reserved_before_its_agent_reports(api, join):

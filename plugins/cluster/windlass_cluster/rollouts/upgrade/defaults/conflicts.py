@@ -10,6 +10,7 @@ from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts.upgrade.defaults import (
     claim_writers,
+    clear_text,
     connections,
     egress,
     ingress_backends,
@@ -25,6 +26,7 @@ from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
 
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
     claim_writers.find,
+    clear_text.find,
     connections.find,
     egress.find,
     ingress_backends.find,

@@ -43,7 +43,7 @@ PLUGIN_MODULES = ["windlass_dashboard", "windlass_diagnosis", "windlass_schedule
 PLUGIN_MODULES += ["windlass_cluster.backup_contents", "windlass_images.public", "windlass_cli.public"]
 PLUGIN_MODULES += ["windlass_oci.content", "windlass_oci.platforms", "windlass_oci.pulls", "windlass_hostlib.workers"]
 PLUGIN_MODULES += ["windlass_runtime.executor", "windlass_cluster.wheelhouse"]
-PLUGIN_MODULES += ["windlass_cluster.join_tokens", "windlass_cli.draining"]
+PLUGIN_MODULES += ["windlass_cluster.join_tokens", "windlass_cluster.clear_text", "windlass_cli.draining"]
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 INTERNAL = {
     ("windlass.aio", "heartbeat"),

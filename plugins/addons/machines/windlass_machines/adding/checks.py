@@ -22,7 +22,11 @@ NEEDED_MIB = 500
 LINE = re.compile(r"windlass-fact (\w+)=(.*)")
 """A login shell's start-up files may print other lines."""
 PYTHON_VERSION = 'import os, sys; os.pidfd_open; print("%d.%d" % sys.version_info[:2])'
-CONNECT = """import socket, sys; sys.tracebacklimit = 0; socket.create_connection(sys.argv[1:3], 15).close()"""
+SOURCE = "source="
+CONNECT = (
+    "import socket, sys; sys.tracebacklimit = 0; "
+    f'print("{SOURCE}" + socket.create_connection(sys.argv[1:3], 15).getsockname()[0])'
+)
 SCRIPT = f"""
 fact() {{ printf '\\nwindlass-fact %s=%s\\n' "$1" "$2"; }};
 PATH=$PATH:/usr/sbin:/sbin;
@@ -36,7 +40,7 @@ for name in {" ".join([*PROGRAMS, *MANAGERS])}; do if command -v $name >/dev/nul
 for python in {PYTHONS}; do
   if version=$($python -c "$1" 2>/dev/null); then fact python "$version $(command -v $python)"; usable=$python; fi;
 done;
-if [ -n "$usable" ]; then fact unreachable "$($usable -c "$2" "$3" "$4" 2>&1 | tail -n 1)"; fi;
+if [ -n "$usable" ]; then fact connection "$($usable -c "$2" "$3" "$4" 2>&1 | tail -n 1)"; fi;
 for command in {BIN_DIR}/windlass {PREFIX}/bin/windlass; do
   if [ -x $command ] && [ ! -e {PREFIX / UNFINISHED} ]; then
     fact windlass $command; fact release "$($command version 2>&1 | head -n 1)"; break;
@@ -68,6 +72,8 @@ class Facts:
     windlass: str
     release: str
     unreachable: str
+    source: str
+    """The address from which it connects to the API server."""
     free_mib: int | None
     clock_difference_seconds: float
 
@@ -112,6 +118,8 @@ def parse_facts(lines: list[str], now: float) -> Facts:
             version, _, path = value.partition(" ")
             pythons.setdefault(version, path)
     free_kib = values.get("free", "")
+    connection = values.get("connection", "")
+    is_connected = connection.startswith(SOURCE)
     return Facts(
         system=values.get("system", ""),
         machine=values.get("machine", ""),
@@ -120,7 +128,8 @@ def parse_facts(lines: list[str], now: float) -> Facts:
         pythons=pythons,
         windlass=values.get("windlass", ""),
         release=values.get("release", "").removeprefix("windlass "),
-        unreachable=values.get("unreachable", ""),
+        unreachable="" if is_connected else connection,
+        source=connection.removeprefix(SOURCE) if is_connected else "",
         free_mib=int(free_kib) >> 10 if free_kib.isdigit() else None,
         clock_difference_seconds=int(values["time"]) - now,
     )

@@ -16,6 +16,7 @@ from windlass.commands import DataDir, Seconds, data_dir_option
 from windlass_cluster.wheelhouse import running_release
 from windlass_machines.adding import ssh
 from windlass_machines.adding.checks import Needs, find_problems, needs_sudo, read_facts
+from windlass_machines.adding.encrypting import NetworkCheck, encrypt_for
 from windlass_machines.adding.installers import Installers
 from windlass_machines.adding.invitation import invitation
 from windlass_machines.adding.ssh import MachineError, Session
@@ -72,6 +73,9 @@ def add(destinations: Sequence[str], data_dir: DataDir, *, control_plane: bool, 
 
     Run this on a control plane. It logs in with your `ssh` and its configuration, as root or as a user whose sudo needs
     no password. It exits with 1 if a machine was not added, and can then be repeated.
+
+    For a machine in another network, it first turns on the cluster's encryption, unless `windlass up --no-encrypt` has
+    declared the network as trusted.
     """
     destinations = list(dict.fromkeys(destinations))
     if len(destinations) > 1 and (options["node_name"] or options["node_ip"]):
@@ -84,14 +88,16 @@ def add(destinations: Sequence[str], data_dir: DataDir, *, control_plane: bool, 
         if control_plane and options["config"] is None:
             options["config"] = _own_config(data_dir)
         needs = Needs(running_release(), invited.server, options["config"] or "", service=not options["no_service"])
+        network = NetworkCheck.of(data_dir, invited.server, options)
         candidates = []
         for destination in destinations:  # one at a time, because ssh may prompt
             show_progress(destination, "checking the machine")
             try:
                 session = stack.enter_context(ssh.logged_in(destination, _ssh_options(options)))
-                candidates.append(_check(session, needs, installers))
+                candidates.append(_check(session, needs, network, installers))
             except MachineError as error:
                 show_progress(destination, f"error: {error}")
+        candidates = encrypt_for(candidates, data_dir)
         adder = Adder(data_dir.kubeconfig("admin"), invited, _join_options(options), needs.service, options["timeout"])
         added = set(_add_all(adder, candidates, 1 if control_plane else CONCURRENT_WORKERS))
     failed = [destination for destination in destinations if destination not in added]
@@ -99,17 +105,18 @@ def add(destinations: Sequence[str], data_dir: DataDir, *, control_plane: bool, 
         raise WindlassError(f"not added: {', '.join(failed)}; fix the errors above, and run this command again")
 
 
-def _check(session: Session, needs: Needs, installers: Installers) -> Candidate:
+def _check(session: Session, needs: Needs, network: NetworkCheck, installers: Installers) -> Candidate:
     """Return how to add a machine. Raises MachineError with everything that it lacks."""
     sudo = needs_sudo(session)
     facts = read_facts(session, needs, sudo=sudo)
     problems = list(find_problems(facts, needs))
     if problems:
         raise MachineError("\n  ".join(["the machine was not changed:", *problems]))
+    exposure = network.exposure(session, facts.source, sudo=sudo) if facts.source else ""
     if facts.windlass:
-        return Candidate(session, sudo, facts.windlass)
+        return Candidate(session, sudo, facts.windlass, exposure=exposure)
     platform, installer = installers.provide(facts.platforms)
-    return Candidate(session, sudo, installer=installer, python=facts.pythons[platform.python])
+    return Candidate(session, sudo, installer=installer, python=facts.pythons[platform.python], exposure=exposure)
 
 
 def _add_all(adder: Adder, candidates: Sequence[Candidate], concurrency: int) -> Iterator[str]:

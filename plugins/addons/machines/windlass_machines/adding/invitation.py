@@ -46,27 +46,28 @@ def parse_join_command(line: str) -> Invitation:
 def invitation(data_dir: DataDir, *, control_plane: bool) -> Iterator[Invitation]:
     """Create a token, and delete it after the block. Raises WindlassError."""
     role = ["--control-plane"] if control_plane else []
-    printed = _token(data_dir, "create", f"--ttl={TTL}", "--description=windlass machines add", *role)
+    printed = run_locally(data_dir, "token", "create", f"--ttl={TTL}", "--description=windlass machines add", *role)
     created = parse_join_command(printed.splitlines()[0])
     try:
         yield created
     finally:
         identifier = created.token.partition(".")[0]
         try:
-            _token(data_dir, "delete", identifier)
+            run_locally(data_dir, "token", "delete", identifier)
         except WindlassError as error:
             advice = f"run `windlass token delete {identifier}`"
             click.echo(f"warning: the token is valid for up to {TTL} more; {advice}: {error}", err=True)
 
 
-def _token(data_dir: DataDir, *arguments: str) -> str:
-    command = [*WINDLASS, "token", *arguments, f"--data-dir={data_dir.root}"]
+def run_locally(data_dir: DataDir, *arguments: str) -> str:
+    """Return the output of a `windlass` command on this machine. Raises WindlassError."""
+    command = [*WINDLASS, *arguments, f"--data-dir={data_dir.root}"]
     try:
         done = subprocess.run(  # noqa: S603 - no shell
             command, capture_output=True, text=True, timeout=COMMAND_SECONDS, check=False
         )
     except subprocess.TimeoutExpired:
-        raise WindlassError(f"`windlass token {arguments[0]}` did not finish; see `windlass status`") from None
+        raise WindlassError(f"`windlass {' '.join(arguments[:2])}` did not finish; see `windlass status`") from None
     if done.returncode:
         raise WindlassError(done.stderr.strip().removeprefix("windlass: "))
     return done.stdout

@@ -52,13 +52,17 @@ RUN = 'PATH=$PATH:/usr/sbin:/sbin; cd / && "$@"'
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A machine that has passed its check. One without Windlass has an `installer`, which its `python` runs."""
+    """A machine that has passed its check. One without Windlass has an `installer`, which its `python` runs.
+
+    `exposure` is why the cluster must be encrypted before the machine joins, or ''.
+    """
 
     session: Session
     sudo: bool
     windlass: str = str(PREFIX / "bin/windlass")
     installer: Path | None = None
     python: str = ""
+    exposure: str = ""
 
     def show(self, text: str) -> None:
         """Print a line of progress."""

@@ -17,8 +17,8 @@ from windlass_machines.adding.ssh import MachineError, safety_settings
 from windlass_machines.embedded.contents import Bundle
 
 NEEDS = Needs("0.6.0", "https://192.0.2.1:6443", "", service=True)
-PRINTED = ["system=Linux", "machine=aarch64", "glibc=glibc 2.36", "free=9000000", "unreachable=", "time=1000"]
-PRINTED += ["has=systemd", "has=ip", "has=nft", "has=dnf"]
+PRINTED = ["system=Linux", "machine=aarch64", "glibc=glibc 2.36", "free=9000000", "time=1000"]
+PRINTED += ["connection=source=192.0.2.2", "has=systemd", "has=ip", "has=nft", "has=dnf"]
 PRINTED += ["python=3.9 /usr/bin/python3", "python=3.12 /usr/bin/python3.12", "python=3.12 /usr/local/bin/python3.12"]
 FACTS = parse_facts(["Welcome!", *(f"windlass-fact {line}" for line in PRINTED)], now=1010)
 ARM = Platform("aarch64", "3.12")
@@ -27,6 +27,7 @@ ARM = Platform("aarch64", "3.12")
 def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen():
     assert list(find_problems(FACTS, NEEDS)) == []
     assert FACTS.platforms == [ARM]
+    assert FACTS.source == "192.0.2.2"
     assert FACTS.pythons["3.12"] == "/usr/bin/python3.12"
 
 
@@ -49,6 +50,11 @@ def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen
 def test_each_lack_is_named_with_its_remedy(changes, expected):
     (problem,) = find_problems(replace(FACTS, **changes), NEEDS)
     assert expected in problem
+
+
+def test_a_failed_connection_has_no_source_address():
+    facts = parse_facts(["windlass-fact connection=TimeoutError: timed out", "windlass-fact time=1"], now=1)
+    assert (facts.unreachable, facts.source) == ("TimeoutError: timed out", "")
 
 
 def test_a_missing_configuration_file_is_named():

@@ -49,7 +49,7 @@ def _lines(rule: Rule, version: int, names: Mapping[str, str]) -> Iterator[str]:
     if rule.target:
         verdict += f" {names[rule.target]}"
     numeric = [condition for condition in rule.conditions if isinstance(condition, InSpans)]
-    choices = [_protocol_matches(numeric), *(_matches(condition, version) for condition in rule.conditions)]
+    choices = [_protocol_matches(numeric), *(render_condition(condition, version) for condition in rule.conditions)]
     for matches in product(*choices):
         yield " ".join([*filter(None, matches), verdict])
 
@@ -65,7 +65,7 @@ def _protocol_matches(conditions: Sequence[InSpans]) -> list[str]:
     ]
 
 
-def _matches(condition: Condition, version: int) -> list[str]:
+def render_condition(condition: Condition, version: int) -> list[str]:
     """Return the matches of which a connection has to meet one."""
     if isinstance(condition, OnLinks):
         expression = "iifname"

@@ -9,7 +9,7 @@ import gc
 import socket
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, TypeVar
@@ -131,7 +131,8 @@ class NftablesProxy:
     async def _sync_gate(self) -> None:
         with entered(self._nft.namespace):
             links = link_names()
-        cluster = describe_cluster(self._ready(), self._host, self._peers, links)
+            uplinks = list(_uplinks(self._host))
+        cluster = describe_cluster(self._ready(), self._host, self._peers, links, uplinks)
         stray_pods = sorted(address for addresses in self._stray_pods.values() for address in addresses)
         await self._gate.sync(replace(cluster, stray_pods=stray_pods))
 
@@ -357,6 +358,13 @@ def _udp(frontends: Frontends) -> set[Frontend]:
 def _endpoints_outside(frontends: Sequence[Frontend], cidrs: Sequence[str]) -> set[str]:
     addresses = {endpoint.address for frontend in frontends for endpoint in frontend.endpoints}
     return {address for address in addresses if not is_within(address, cidrs)}
+
+
+def _uplinks(host: HostRoutes) -> Iterator[str]:
+    """Yield the names of the links that have a default route, and that still exist."""
+    for route in host.defaults:
+        with suppress(OSError):
+            yield socket.if_indextoname(route.link)
 
 
 def _route_services(netlink: Any, config: NodeProxyConfig) -> HostRoutes:

@@ -1,6 +1,7 @@
 """The host's firewall decides about a published port as it does about the port of a host process."""
 
 import asyncio
+import math
 from contextlib import ExitStack, aclosing
 
 import pytest
@@ -157,6 +158,31 @@ async def test_firewalld(site):
         assert await compare_with_host_process(site) == [7000]
 
 
+@pytest.mark.firewalls
+@pytest.mark.parametrize(("name", "reload"), [("ufw", "ufw reload"), ("firewalld", "firewall-cmd --complete-reload")])
+async def test_a_reload_of_the_firewall_opens_no_port(site, monkeypatch, name, reload):
+    monkeypatch.setattr("windlass_network.nftables.gate.keeper.RELOAD_SECONDS", math.inf)
+    with installed_firewalls(site.host) as firewalls, firewalls[name].enabled():
+        await site.bridge.status()
+        await site.proxy.sync(site.host_ports(7000))
+        async with asyncio.TaskGroup() as group:
+            reloading = group.create_task(asyncio.to_thread(firewalls.run, reload))
+            while not reloading.done():
+                await site.proxy.check()
+                assert site.reach(7000) != "open"
+        await site.proxy.check()
+        assert site.reach(7000) != "open"
+
+
+async def test_after_a_flush_of_the_ruleset_the_gate_returns_with_the_ports(site):
+    """That is how /etc/nftables.conf is reloaded."""
+    reload = NFTABLES.replace("table inet mine", "flush ruleset\ntable inet mine")
+    for _ in range(2):
+        sh(site.host, reload)
+        await site.proxy.sync(site.host_ports(7000, 7003))
+        assert (site.reach(7000), site.reach(7003)) == ("open", "dropped")
+
+
 def balancer(target, port=POD_PORT):
     ports = [{"port": 80, "protocol": "TCP", "nodePort": 30080}]
     web = service(type="LoadBalancer", ports=ports, externalIPs=["203.0.113.9"])
@@ -232,6 +258,16 @@ async def test_a_neighbour_cannot_pose_as_a_pod(site):
     await site.proxy.sync(site.host_ports(7000))
     probe = Probe("10.244.1.99", HOST, 7000, "udp")
     assert outcomes(site.neighbour, [probe], [site.pod_datagrams]) == ["dropped"]
+
+
+async def test_behind_the_default_route_only_the_ranges_of_nodes_are_pods(site):
+    sh(site.neighbour, "for n in 2 77; do ip address add 10.244.$n.5/32 dev lo; done")
+    sh(site.host, f"ip route add default via 192.0.2.2; {DENY_ALL}")
+    await site.proxy.setup(site.config)
+    await site.proxy.set_peers([NodePeer("node-2", ["192.0.2.7"], ["10.244.2.0/24"])])
+    await site.proxy.sync(site.host_ports(7000))
+    probes = [Probe(source, HOST, 7000, "udp") for source in ("10.244.2.5", "10.244.77.5")]
+    assert outcomes(site.neighbour, probes, [site.pod_datagrams]) == ["open", "dropped"]
 
 
 async def test_other_programs_translations_are_checked_only_if_they_lead_to_a_pod(site):

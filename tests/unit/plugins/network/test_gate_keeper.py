@@ -124,13 +124,15 @@ def test_the_hosts_networks_are_outside_although_the_clusters_ranges_overlap_the
     attached = ["10.244.128.0/17", "10.244.1.0/24", "10.244.2.7/32", "10.97.0.0/16"]
     routes = [Route(ipaddress.ip_network(text), 2) for text in attached]
     routes.append(Route(ipaddress.ip_network("10.244.3.0/24"), 2, "10.244.128.6"))
-    peers = [NodePeer("n2", ["10.244.128.6", "no address"], [])]
+    peers = [NodePeer("n2", ["10.244.128.6", "no address"], ["10.244.3.0/24", "no range"])]
     links = ["eth0", "br-lan", "docker0", "br-0123456789ab"]
-    cluster = describe_cluster(node, HostRoutes(specific=routes), peers, links)
+    cluster = describe_cluster(node, HostRoutes(specific=routes), peers, links, ["eth0", "eth0"])
     assert list(map(str, ipaddress.collapse_addresses(map(ipaddress.ip_network, cluster.pods)))) == ["10.244.0.0/17"]
     assert cluster.cluster_ips == ["10.96.0.0/16"]
     assert cluster.nodes == ["10.244.128.6"]
     assert cluster.links == ["br-0123456789ab", "docker0"]
+    assert cluster.assigned_pods == ["10.244.1.0/24", "10.244.3.0/24"]
+    assert cluster.uplinks == ["eth0"]
 
 
 def test_names_from_the_firewall_cannot_change_the_transaction():

@@ -4,8 +4,8 @@ import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from windlass_hostlib.hostnet.inbound.model import Filter
-from windlass_hostlib.hostnet.inbound.rendering import REFUSE, copy_filter
+from windlass_hostlib.hostnet.inbound.model import Filter, OnLinks
+from windlass_hostlib.hostnet.inbound.rendering import REFUSE, copy_filter, render_condition
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.host_routes import NFT_FAMILIES, nft_set
 
@@ -21,6 +21,7 @@ class Cluster:
 
     Connections from `pods`, `nodes` and the machine's own `links` are not checked, nor are those to `cluster_ips`.
     `stray_pods` are local pods with host ports, to which a CNI plugin may have given an address outside `pods`.
+    `uplinks` have a default route, which leads to any address. Of `pods`, only `assigned_pods` can be behind them.
     """
 
     pods: Sequence[str] = ()
@@ -28,6 +29,8 @@ class Cluster:
     nodes: Sequence[str] = ()
     links: Sequence[str] = ()
     stray_pods: Sequence[str] = ()
+    assigned_pods: Sequence[str] = ()
+    uplinks: Sequence[str] = ()
 
 
 def ruleset(filters: Sequence[Filter], cluster: Cluster, *, can_reject: bool = True) -> list[str]:
@@ -60,7 +63,11 @@ def _selection(version: int, cluster: Cluster, check: str) -> list[str]:
     ]
     if pods := _set_of(cluster.pods, version):
         # A neighbour can forge a pod's address, but not arrive on the link that leads to that pod.
-        rules.append(f"{ip} saddr {pods} fib saddr . iif oif exists accept")
+        from_pod = f"{ip} saddr {pods} fib saddr . iif oif exists"
+        [on_other_link] = render_condition(OnLinks(tuple(cluster.uplinks), is_negated=True), version)
+        rules.append(f"{from_pod} {on_other_link} accept")
+        if assigned := _set_of(cluster.assigned_pods, version):
+            rules.append(f"{from_pod} {ip} saddr {assigned} accept")
     if nodes := _set_of(cluster.nodes, version):
         rules.append(f"{ip} saddr {nodes} accept")
     if cluster_ips := _set_of(cluster.cluster_ips, version):
@@ -73,5 +80,6 @@ def _selection(version: int, cluster: Cluster, check: str) -> list[str]:
 
 
 def _set_of(texts: Sequence[str], version: int) -> str:
-    networks = [network for network in map(ipaddress.ip_network, texts) if network.version == version]
+    parsed = (ipaddress.ip_network(text, strict=False) for text in texts)
+    networks = [network for network in parsed if network.version == version]
     return nft_set(networks) if networks else ""

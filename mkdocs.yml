@@ -137,4 +137,5 @@ nav:
           - decisions/0029-docker-sandboxes.md
           - decisions/0030-light-transport.md
           - decisions/0031-kept-layers.md
+          - decisions/0032-host-firewall.md
       - reference/limits.md

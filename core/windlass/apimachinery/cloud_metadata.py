@@ -19,7 +19,7 @@ _NETWORKS = tuple(map(ipaddress.ip_network, METADATA_RANGES))
 
 
 def is_metadata_address(text: str) -> bool:
-    """Return whether a text is one of these addresses, also in IPv4-mapped form or with a zone."""
+    """Return whether a text is an IP address of a cloud's metadata service, in any notation."""
     try:
         address = ipaddress.ip_address(text)
     except ValueError:

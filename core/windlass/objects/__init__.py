@@ -3,6 +3,7 @@
 Everything that this module imports is public. `windlass_kinds.objects` has the rules of particular kinds.
 """
 
+from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.apimachinery.decoding.normal import normal_status
 from windlass.apimachinery.durations import parse as parse_duration
 from windlass.apimachinery.label_index import LabelIndex, Selection, SelectorIndex
@@ -61,6 +62,7 @@ __all__ = [
     "is_being_deleted",
     "is_condition_true",
     "is_extended",
+    "is_metadata_address",
     "labels_of",
     "new_controller_ref",
     "normal_status",

@@ -6,7 +6,7 @@ from windlass import Obj
 from windlass.apis.resources import PODS, SERVICES
 from windlass.objects import annotations_of, is_condition_true, labels_of
 from windlass_diagnosis import policies
-from windlass_diagnosis.causes import addresses, hosts, variables
+from windlass_diagnosis.causes import addresses, hosts, metadata, variables
 from windlass_diagnosis.causes.addresses import Address
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.settings import Settings, variable_title
@@ -57,7 +57,7 @@ async def _follow(address: Address, error: Error, settings: Settings, known: lis
         is_own = error is Error.UNRESOLVED or settings.pod["spec"].get("hostNetwork")
         return None if is_own else await _localhost(address, error, settings)
     if address.is_ip:
-        return await _by_ip(address, settings, known)
+        return await metadata.blocked(address, settings) or await _by_ip(address, settings, known)
     aliases = settings.pod["spec"].get("hostAliases") or ()
     if any(address.host in (alias.get("hostnames") or ()) for alias in aliases):  # it resolves without DNS
         return None

@@ -19,6 +19,7 @@ from windlass.plugin.interfaces.degradation import Degradation, DegradedConditio
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.driver_calls import call_network
 from windlass_hostagent.pod_fields import is_terminal, pod_ips
+from windlass_hostagent.static.manifest import is_static
 from windlass_hostlib.host_access import (
     MANAGER_PORT,
     SYSTEM_NAMESPACE,
@@ -134,6 +135,8 @@ class HostAccessKeeper:
 
         Raises NetworkDriverError.
         """
+        if not is_static(pod):  # otherwise a pod that a new agent adopts would lose its rights for a moment
+            await self._sources.namespaces.wait_settled()
         self._attached |= dict.fromkeys(addresses, _owner_of(pod))
         is_allowed = self._may_read_metadata(pod)
         if self._is_applied and not (is_allowed or self._access.metadata_clients):

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import asynccontextmanager
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,6 +12,8 @@ from windlass.manager.main import DEFAULT_PORT
 from windlass.testing.clock import FakeClock
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.node.host_access import RETRY_SECONDS, AccessSources, HostAccessKeeper
+from windlass_hostagent.pods.steps.network import attach
+from windlass_hostagent.static.manifest import SOURCE
 from windlass_hostlib.host_access import METADATA_NAMESPACES, TRUSTED_SOURCES
 from windlass_hostlib.hostnet.traffic import Port
 
@@ -170,3 +173,30 @@ async def test_an_agent_that_starts_keeps_what_the_last_one_allowed(tmp_path):
     assert restarted.access == before
     await restarted.keeper.admit(pod("static"), ["10.0.0.2"])
     assert restarted.access.metadata_clients == ()
+
+
+async def test_only_a_static_pod_is_admitted_before_the_exceptions_are_known(tmp_path):
+    node = Node(tmp_path)
+    await node.keeper.restore()
+    is_known = asyncio.Event()
+    node.sources.namespaces.wait_settled = is_known.wait
+    static = pod("static")
+    static["metadata"]["annotations"] = {SOURCE: "file"}
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(node.keeper.admit(one, ["10.0.0.2"])) for one in (static, pod("backup"))]
+        await node.settled()
+        are_done = [task.done() for task in tasks]
+        node.annotate({METADATA_NAMESPACES: "backup"})
+        is_known.set()
+    assert are_done == [True, False]
+    assert node.access.metadata_clients == ("10.0.0.2",)
+
+
+async def test_attaching_a_pod_gives_its_address_its_rights(tmp_path, boxes):
+    context = boxes().context
+    context.network = object()
+    async with Node(tmp_path).running() as node:
+        context.host_access = node.keeper
+        node.annotate({METADATA_NAMESPACES: "backup"})
+        await attach(context, pod("backup"), SimpleNamespace(netns_path="/run/netns/none", ips=["10.0.0.2"]))
+        assert node.access.metadata_clients == ("10.0.0.2",)

@@ -19,6 +19,7 @@ from tests.support.links import without_carrier
 from tests.support.waiting import wait_until
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import NetworkNamespaces, private_network
+from windlass_hostlib.host_access import METADATA_NAMESPACES, TRUSTED_SOURCES
 from windlass_kinds.objects.firewalls import CLOSED_PORTS
 
 pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox]
@@ -210,6 +211,46 @@ def test_the_api_is_closed_to_the_lan(machine):
     assert wait_until(lambda: machine.curl(f"https://{machine.node_ip}:6443/livez")) == "ok"
     for address in (HOST, machine.node_ip):
         assert machine.curl(f"https://{address}:6443/livez", source=machine.lan) == ""
+
+
+def test_behind_a_firewall_pods_reach_only_the_ports_that_the_cluster_needs(machine, in_pod):
+    def reaches(address, port):
+        return in_pod(f"busybox nc -w 2 {address} {port} -e busybox true && echo open || true") == "open\n"
+
+    node = machine.node_ip
+    with ExitStack() as firewall:
+        firewall.enter_context(socket.create_server((HOST, 5432)))
+        assert reaches(HOST, 5432)
+        firewall.callback(run, "iptables", "-P", "INPUT", "ACCEPT")
+        firewall.callback(run, "iptables", "-D", "INPUT", "-i", "lo", "-j", "ACCEPT")
+        run("iptables", "-I", "INPUT", "-i", "lo", "-j", "ACCEPT")
+        run("iptables", "-P", "INPUT", "DROP")
+        for place in (("kubernetes.default.svc", 443), (node, 6443), (node, 10250), (node, 10257)):
+            wait_until(lambda place=place: reaches(*place))
+        assert not reaches(HOST, 5432)
+
+
+def test_an_administrator_makes_exceptions_for_a_namespace_and_a_neighbour(machine, in_pod):
+    """Nothing is sent to the metadata service: the test reads the rules."""
+
+    def metadata_rules():
+        return run("nft", "list", "chain", "inet", "windlass-bridge-wl0", "metadata").stdout
+
+    def from_lan():
+        return machine.curl(f"http://{pod}:8080/", source=machine.lan)
+
+    pod = machine.get("pod/client")["status"]["podIP"]
+    wait_until(lambda: in_pod(f"curl -s http://{pod}:8080/ || true"))
+    run(*machine.lan, "ip", "route", "add", pod, "via", HOST)
+    assert from_lan() == ""
+    assert "saddr" not in metadata_rules()
+    annotate = ("annotate", "namespace", "kube-system")
+    machine.kubectl(*annotate, f"{TRUSTED_SOURCES}={NEIGHBOR}", f"{METADATA_NAMESPACES}=default")
+    wait_until(lambda: from_lan() == "client\n")
+    assert "ip saddr" in metadata_rules()
+    machine.kubectl(*annotate, f"{TRUSTED_SOURCES}-", f"{METADATA_NAMESPACES}-")
+    wait_until(lambda: "saddr" not in metadata_rules())
+    assert from_lan() == ""
 
 
 @pytest.mark.nginx

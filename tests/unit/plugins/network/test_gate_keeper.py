@@ -140,3 +140,8 @@ def test_names_from_the_firewall_cannot_change_the_transaction():
     text = "\n".join(ruleset([read_iptables("\n".join(rules), "iptables-nft", "filter", 4)], CLUSTER))
     assert "jump filter0-0-a_b_" in text
     assert 'x"y' not in text
+
+
+def test_a_filter_gets_only_the_addresses_of_its_ip_version():
+    dual_stack = Cluster(pods=["fd00:244::/48", *CLUSTER.pods], nodes=["2001:db8::7"])
+    assert ruleset(FIREWALL, dual_stack) == ruleset(FIREWALL, CLUSTER)

@@ -322,6 +322,15 @@ def test_a_slice_with_an_invalid_port_has_no_endpoints(port):
     assert frontend.endpoints == ()
 
 
+def test_an_address_without_a_source_range_of_its_family_is_closed():
+    whole = state(endpoint(ONE), type="LoadBalancer", loadBalancerSourceRanges=["2001:db8::/32"])
+    whole.service["status"] = {"loadBalancer": {"ingress": [{"ip": "203.0.113.6"}]}}
+    found, _ = plan_frontends(whole, CONFIG)
+    sets = {name for name, _ in render(found).places["4 tcp . 203.0.113.6 . 80"]}
+    assert "restricted4" in sets
+    assert "sources4tcp" not in sets
+
+
 def test_source_ranges_may_be_padded_or_in_the_annotation():
     def frontends(annotations, **spec):
         whole = state(endpoint(ONE), type="LoadBalancer", **spec)

@@ -282,3 +282,8 @@ def test_a_large_negated_concatenation_counts_as_an_unreadable_list():
     pair = {"concat": [header("ip saddr"), header("th dport")]}
     statement = match(pair, {"set": [{"concat": [f"192.0.2.{port}", port]} for port in range(10)]}, "!=")
     assert_matches(lambda policy, verdict: nftables(policy, [statement, {verdict: None}]), **UNLISTED)
+
+
+def test_a_single_allowed_client_is_named_by_its_address():
+    found = iptables("DROP", "-A INPUT -s 192.0.2.7/32 -j ACCEPT")
+    assert access_to([found], WEB, ["eth0"]).allowed == ("192.0.2.7",)

@@ -46,3 +46,10 @@ def test_the_standby_and_the_next_agent_know_the_clients(tmp_path):
     assert saved() == [CONFINED]
     clients.set_addresses([])
     assert saved() == []
+
+
+def test_nothing_is_written_while_no_client_is_confined(tmp_path):
+    clients = ConfinedClients(tmp_path / "dns")
+    clients.set_everyone(is_confined=False)
+    clients.set_addresses([])
+    assert not (tmp_path / "dns").exists()

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.restores import built_in_rules, item, restore_of
 from windlass.apis.resources import NAMESPACES, PODS, VALIDATINGWEBHOOKCONFIGURATIONS
+from windlass.errors import BackupError
 from windlass_admission.egress_limit import LimitedHostNetwork
 from windlass_backups.cluster.drill import limit_egress
 from windlass_backups.cluster.preparing import Target
@@ -48,6 +49,12 @@ def test_a_drill_is_limited_before_it_starts(is_limited, network, on_host, tmp_p
     assert [pod["metadata"]["name"] for pod in restore.objects.of(PODS) if pod["spec"].get("hostNetwork")] == on_host
     kept = restore.objects.get(VALIDATINGWEBHOOKCONFIGURATIONS, "policy")["webhooks"]
     assert kept == (hooks[1:] if is_limited else hooks)
+
+
+def test_a_drill_that_cannot_store_its_limit_fails():
+    restore = SimpleNamespace(objects=SimpleNamespace(get=lambda *_: None))
+    with pytest.raises(BackupError, match="lacks the Namespace kube-system"):
+        limit_egress(restore, EgressLimit(), "bridge")
 
 
 @pytest.mark.parametrize(

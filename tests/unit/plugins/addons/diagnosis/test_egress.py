@@ -36,6 +36,18 @@ async def test_a_pod_that_logs_nothing_gets_a_note(monkeypatch, objects, causes)
     assert [(problem.cause, problem.severity) for problem in found] == [(cause, "note") for cause in causes]
 
 
+@pytest.mark.parametrize(
+    ("may_glance", "phase", "labels"),
+    [(False, "Running", {}), (True, "Succeeded", {}), (True, "Running", {egress.COMPOSE_PROJECT_LABEL: "shop"})],
+)
+async def test_other_pods_get_no_note(monkeypatch, may_glance, phase, labels):
+    monkeypatch.setattr(FixedCluster, "may_glance", may_glance)
+    metadata = {"name": "web", "namespace": "shop", "labels": {"app": "web", **labels}}
+    pod = {"metadata": metadata, "spec": {}, "status": {"phase": phase}}
+    cluster = FixedCluster([policy("deny", "web", "egress")], "", ())
+    assert [problem async for problem in egress.examine_pod(pod, cluster)] == []
+
+
 @pytest.mark.parametrize(("name", "count"), [("kube-system", 1), ("shop", 0)])
 def test_only_kube_system_limits_the_cluster(name, count):
     assert len(list(egress.examine_namespace(namespace(name, **LIMIT), None))) == count

@@ -47,6 +47,7 @@ def test_a_policy_is_named_with_its_pods_and_the_remedy(rules):
         ([policy({"to": [{"ipBlock": {"cidr": "10.244.3.1/32"}}]})], {}),
         ([policy(annotations={ACCEPTED: RELEASE})], {}),
         ([policy(namespace="other")], {}),
+        ([policy() | {"spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}], {}),
         ([policy(selector={"matchLabels": {"app": "db"}})], {}),
         ([policy(**COMPOSE)], {"annotations": {egress.NODE_NAMES: "host"}}),
         ([policy(CLUSTER_DNS, **COMPOSE)], {}),

@@ -16,7 +16,7 @@ from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pods.steps import network
 from windlass_hostagent.policies.confined_clients import ConfinedClients
 from windlass_hostagent.policies.limit import EgressLimiter, LimitSources
-from windlass_hostagent.policies.limit_rules import LimitPlan, node_places
+from windlass_hostagent.policies.limit_rules import LimitPlan, node_places, ruleset
 from windlass_kinds.objects.egress import EgressLimit
 
 POD = "172.16.0.2"
@@ -80,6 +80,27 @@ async def test_a_pod_on_the_hosts_network_starts_only_if_it_is_spared(cluster):
     assert node.table.plan.own_pods == ("10.244.0.0/24",)
 
 
+async def test_the_address_of_a_pod_that_has_ended_is_no_longer_limited(cluster):
+    """With CNI plugins, the address may now belong to another machine."""
+    node = await limited_node(cluster, "none")
+    await node.limiter.admit(node.pod, [POD])
+    cluster.start(node.limiter.run(Degradations()))
+    name = node.pod["metadata"]["name"]
+    await cluster.client.patch(PODS, name, {"status": {"phase": "Succeeded"}}, "default", subresource="status")
+
+    async def is_released():
+        await node.limiter.admit({"metadata": {"uid": "other"}}, ["172.16.0.3"])
+        return POD not in node.table.plan.own_pods
+
+    await cluster.eventually(is_released)
+
+
+def test_each_family_has_its_own_rule():
+    rules = ruleset("limit", LimitPlan(["10.244.0.0/24", "fd00::/64"])).splitlines()
+    assert rules.count("ip saddr { 10.244.0.0/24 } goto outside") == 2
+    assert rules.count("ip6 saddr { fd00::/64 } goto outside") == 2
+
+
 async def test_a_cluster_without_a_limit_gets_no_table(cluster):
     node = await limited_node(cluster, None)
     await node.limiter.admit(node.pod, [])
@@ -130,3 +151,10 @@ async def test_a_pod_that_wants_only_loopback_loses_its_address_or_does_not_star
     with pytest.raises(NetworkDriverError, match="needs a network namespace"):
         await network.connect(context, pod, replace(SANDBOX, netns_path=path))
     context.network.delete.assert_awaited_once_with("one", path)
+
+
+async def test_a_simulated_pod_starts_without_a_network_namespace():
+    context = context_of(network=None)
+    context.runtime_name = network.SIMULATED
+    pod = {"metadata": {"annotations": {"windlass.dev/loopback-only": "true"}}, "spec": {}}
+    assert await network.connect(context, pod, SANDBOX) == context.host_ips

@@ -158,6 +158,12 @@ async def test_a_pod_without_a_way_out_loses_its_node_and_outside_names(cluster,
     assert (POD in node.confined) is (on_node is not None)
 
 
+async def test_a_policy_for_incoming_traffic_denies_no_query(cluster):
+    node = await node_with(cluster, policy("deny") | {"spec": {"podSelector": {}, "policyTypes": ["Ingress"]}})
+    await start(cluster, node)
+    assert not node.driver.policies["default", "deny"].denied_dns
+
+
 async def test_a_pod_does_not_start_before_a_new_agent_has_read_the_policies(cluster):
     node = await node_with(cluster, policy("deny"))
     options = SimpleNamespace(dns=SimpleNamespace(addresses=()))

@@ -43,6 +43,7 @@ from windlass_hostagent.node.devices import NodeDevices
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
 from windlass_hostagent.node.host_access import AccessSources, HostAccessKeeper
+from windlass_hostagent.node.ipv6_addresses import publish_ipv6_addresses, source_addresses
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease, renew_while_starting
 from windlass_hostagent.node.maintenance import MaintenanceSettings, NodeMaintenance, no_volumes
 from windlass_hostagent.node.network import (
@@ -524,8 +525,9 @@ class HostAgent:
         if isinstance(network, PeerRouting):
             group.create_task(peers.run(network), name="peers")
         if isinstance(self.settings.proxy, PeerRouting):
-            proxy_peers = NodePeers(informer, self.settings.node_name, self._clock)
+            proxy_peers = NodePeers(informer, self.settings.node_name, self._clock, source_addresses)
             group.create_task(proxy_peers.run(self.settings.proxy), name="proxy-peers")
+            group.create_task(publish_ipv6_addresses(self.context, pod_cidrs(node)), name="ipv6-addresses")
         return node
 
     def _on_node(self, _event_type: str, _old: Obj | None, new: Obj | None) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 import ipaddress
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -20,6 +20,7 @@ RETRY_SECONDS = 2.0
 REPAIR_SECONDS = 60.0
 """Routes that another program removed are restored after this time."""
 log = get_logger(__name__)
+AddressReader = Callable[[Obj], Sequence[str]]
 
 
 def pod_cidrs(node: Obj) -> list[str]:
@@ -49,12 +50,12 @@ def previous_pod_cidrs(data_dir: Path, cluster_cidrs: Sequence[str]) -> list[str
     return []
 
 
-def peers_of(nodes: Iterable[Obj], own_name: str) -> list[NodePeer]:
+def peers_of(nodes: Iterable[Obj], own_name: str, addresses_of: AddressReader = internal_ips) -> list[NodePeer]:
     """Return every other node that has an address and a pod range, by name. Pure."""
     found = []
     for node in nodes:
         name = node["metadata"]["name"]
-        addresses = tuple(internal_ips(node))
+        addresses = tuple(addresses_of(node))
         if name != own_name and addresses and pod_cidrs(node):
             found.append(NodePeer(name, addresses, tuple(pod_cidrs(node))))
     return sorted(found, key=lambda peer: peer.name)
@@ -63,10 +64,13 @@ def peers_of(nodes: Iterable[Obj], own_name: str) -> list[NodePeer]:
 class NodePeers:
     """Watches all Nodes. Waits for this node's pod CIDR, and keeps the driver's routes to the others up to date."""
 
-    def __init__(self, nodes: Informer, own_name: str, clock: Clock) -> None:
+    def __init__(
+        self, nodes: Informer, own_name: str, clock: Clock, addresses_of: AddressReader = internal_ips
+    ) -> None:
         self._nodes = nodes
         self._own_name = own_name
         self._clock = clock
+        self._addresses_of = addresses_of
         self._changed = asyncio.Event()
         nodes.on_event(lambda *_: self._changed.set())
 
@@ -90,7 +94,7 @@ class NodePeers:
         due = 0.0
         while True:
             self._changed.clear()
-            peers = peers_of(self._nodes.list(), self._own_name)
+            peers = peers_of(self._nodes.list(), self._own_name, self._addresses_of)
             if peers != applied or self._clock.monotonic() >= due:
                 applied = peers if await self._set_peers(driver, peers) else None
                 due = self._clock.monotonic() + (REPAIR_SECONDS if applied is not None else RETRY_SECONDS)

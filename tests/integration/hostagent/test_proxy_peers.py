@@ -15,7 +15,7 @@ class Proxy(Driver):
 
 async def test_a_proxy_gets_the_other_nodes(tmp_path):
     other = {
-        "metadata": {"name": "n2"},
+        "metadata": {"name": "n2", "annotations": {"windlass.dev/ipv6-addresses": "2001:db8::7"}},
         "spec": {"podCIDRs": ["10.244.2.0/24"]},
         "status": {"addresses": [{"type": "InternalIP", "address": "192.0.2.7"}]},
     }
@@ -24,4 +24,4 @@ async def test_a_proxy_gets_the_other_nodes(tmp_path):
         await node.client.create(NODES, other)
         node.start(network=Driver(), runtime_name=REAL_NODE, proxy=proxy, probe_nodes=False)
         await node.until(lambda: proxy.peers is not None)
-    assert proxy.peers == [NodePeer("n2", ("192.0.2.7",), ("10.244.2.0/24",))]
+    assert proxy.peers == [NodePeer("n2", ("192.0.2.7", "2001:db8::7"), ("10.244.2.0/24",))]

@@ -66,7 +66,6 @@ def _taken_external_ports(write: PendingWrite) -> Iterator[str]:
         canonical_ip(entry["address"])
         for node in reader.list("nodes")
         for entry in (node.get("status") or {}).get("addresses") or ()
-        if not validate_ip_address(entry["address"])
     }
     for other in reader.list("services"):
         if other["metadata"]["namespace"] != write.namespace:

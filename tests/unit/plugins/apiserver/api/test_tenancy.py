@@ -139,6 +139,26 @@ async def test_a_guest_keeps_what_an_administrator_gave_it_and_gets_no_more(api)
     await api.ok("DELETE", guest, **ANN)
 
 
+async def test_only_the_owners_ingress_for_a_host_shares_it(api):
+    shared = {SHARED_WITH: "*"}
+    await create(api, ingresses("bob"), ingress(rule("shop.example.com")))
+    await create(api, ingresses("bob"), ingress(rule("blog.example.com"), name="blog", annotations=shared))
+    await api.clock.advance(2)
+    await create(api, ingresses("ann"), ingress(rule("shop.example.com", "/a"), name="blog", annotations=shared))
+    assert await create(api, ingresses("ann"), ingress(rule("shop.example.com", "/accounts")), **ANN)
+
+
+async def test_a_deletion_and_a_status_are_not_warned_of(api):
+    body = ingress(rule("shop.example.com"))
+    body["metadata"]["finalizers"] = ["example.com/keep"]
+    for namespace in ("shop", "ann"):
+        await create(api, ingresses(namespace), body)
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}}
+    patched = await api.call("PATCH", ingresses("ann") + "/web/status", status, headers=MERGE)
+    deleted = await api.call("DELETE", ingresses("ann") + "/web")
+    assert [(answer.status, list(answer.warnings)) for answer in (patched, deleted)] == [(200, [])] * 2
+
+
 async def test_the_older_namespace_can_still_add_paths(api):
     await create(api, ingresses("bob"), ingress(rule("shop.example.com")))
     await api.clock.advance(2)
@@ -227,7 +247,7 @@ async def test_a_given_address_gets_more_ports_only_if_nobody_else_has_it(api, a
 
 
 async def test_a_shared_address_needs_rights_where_its_key_is_used(api):
-    await create(api, services("shop"), service(annotations={"metallb.io/allow-shared-ip": "dns"}))
+    await create(api, services("shop"), service(annotations={"metallb.io/allow-shared-ip": "dns", "team": "own"}))
     taken = {"metallb.universe.tf/allow-shared-ip": "dns"}
     assert "Service shop/web" in await create(api, services("ann"), service(annotations=taken), **ANN)
     for name in ("tcp", "udp"):
@@ -262,6 +282,11 @@ async def test_endpoints_in_the_cluster_are_the_namespaces_own_pods(api):
             ),
         ):
             assert bool(await create(api, where, {"metadata": metadata, **body}, **ANN)) == is_rejected
+
+
+async def test_an_endpoint_may_be_a_name(api):
+    body = {"metadata": {"name": "web"}, "addressType": "FQDN", "endpoints": [{"addresses": ["db.example.com"]}]}
+    assert not await create(api, "/apis/discovery.k8s.io/v1/namespaces/ann/endpointslices", body, **ANN)
 
 
 async def test_a_posted_manifest_is_checked_and_warned_of_too(api):

@@ -92,6 +92,7 @@ def test_a_policy_that_added_to_the_earlier_isolation_is_named(policies, is_name
     earlier = named(f"ann/{ISOLATION_POLICY}", OF_ANN, spec=OWN_PODS_ONLY)
     found = check(networkpolicies=[earlier, *policies], pods=[pod("ann/web"), pod("shop/web", "db.ann")])
     assert ["networkpolicy ann/own selects" in message for message in found] == [True] * is_named
+    assert not check(networkpolicies=[earlier, *policies]), "a namespace's only pod has no neighbour"
 
 
 @pytest.mark.parametrize(("host", "count"), [("10.96.0.5", 1), ("10.244.0.7", 1), ("192.0.2.7", 0), ("db.ann.svc", 0)])

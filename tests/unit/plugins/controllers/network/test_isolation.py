@@ -59,6 +59,7 @@ async def test_a_namespace_of_an_earlier_release_admits_only_nodes_outside_clien
     assert not node.driver.allows("10.244.1.2", PODS_OF["web"][1], 8080, "TCP")
 
     account = {"kind": "ServiceAccount", "name": "traefik", "namespace": "kube-system"}
+    await client.create(CLUSTERROLEBINDINGS, binding("operator", {"kind": "User", "name": "bob"}))
     await client.create(CLUSTERROLEBINDINGS, binding("traefik", account))
     await node.settles("web", OWN | {"probe"})
     await label(node, "kube-system", HAS_USERS)
@@ -132,9 +133,13 @@ async def test_the_isolation_has_no_rule_while_another_policy_covers_all_pods(no
 
 
 def test_both_families_and_the_addresses_that_calico_publishes_are_listed():
-    calico = {"projectcalico.org/IPv4IPIPTunnelAddr": "10.244.77.64", "projectcalico.org/IPv4Address": "192.0.2.11/24"}
+    calico = {
+        "projectcalico.org/IPv4IPIPTunnelAddr": "10.244.77.64",
+        "projectcalico.org/IPv4VXLANTunnelAddr": "",
+        "projectcalico.org/RouteReflectorClusterID": "10.244.0.9",
+    }
     nodes = [
-        {"spec": {"podCIDRs": ["10.244.1.0/24", "fd00:0:0:1::/64"]}},
+        {"metadata": {"annotations": {"rack": "a"}}, "spec": {"podCIDRs": ["10.244.1.0/24", "fd00:0:0:1::/64"]}},
         {"metadata": {"annotations": calico}, "spec": {"podCIDRs": ["10.244.2.0/24"]}},
     ]
     assert [peer["ipBlock"] for peer in address_peers(["10.244.0.0/16", "fd00::/48"], nodes)] == [

@@ -19,10 +19,10 @@ BINDING = STATUS | {"resources": ["resourceclaims/binding"]}
 ALL = {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}
 
 
-def found(check, **collections):
+def found(check, *, joined=False, **collections):
     assert check.find in conflicts.CHECKS
     api = SimpleNamespace(get=lambda path: {"items": collections.get(path.rpartition("/")[2])})
-    return list(check.find(Survey(SimpleNamespace(joined=False), None, api)))
+    return list(check.find(Survey(SimpleNamespace(joined=joined), None, api)))
 
 
 def owned(owner, spec, status=None, name="db-0", **metadata):
@@ -62,7 +62,12 @@ def test_other_pods_are_not_named(pod):
 def test_a_partition_that_keeps_an_invalid_revision_is_named(partition, template, count):
     spec = {"updateStrategy": {"rollingUpdate": {"partition": partition}}, "template": {"spec": template}}
     sets = [{"metadata": {"uid": "1"}, "spec": spec}]
-    assert len(found(pod_specs, pods=[owned("apps/v1 StatefulSet", MAPPED)], statefulsets=sets)) == count
+    messages = found(pod_specs, pods=[owned("apps/v1 StatefulSet", MAPPED)], statefulsets=sets)
+    assert ["Finish the rollout of the StatefulSet db" in message for message in messages] == [True] * count
+
+
+def test_a_worker_leaves_the_pods_to_the_control_planes():
+    assert found(pod_specs, joined=True, pods=[owned("v1 Node", MAPPED)]) == []
 
 
 def claim_messages(rules, manager="windlass-manager", labels=None, role_kind="ClusterRole"):

@@ -101,6 +101,8 @@ def policy(peer=None, port=None):
         (policy({"podSelector": None}), "must specify a peer"),
         (policy({"ipBlock": {"cidr": "10.0.0.0/8"}, "podSelector": {}}), "may not specify both"),
         (policy({"ipBlock": {"cidr": "10.0.0.0"}}), "ipBlock.cidr"),
+        (policy({"ipBlock": {"cidr": "office"}}), "ipBlock.cidr"),
+        (policy({"ipBlock": {"cidr": "10.0.0.0/8", "except": ["office"]}}), "ipBlock.except"),
         (policy({"ipBlock": {"cidr": "10.0.0.0/8", "except": ["11.0.0.0/16"]}}), "strict subset"),
         (policy({"ipBlock": {"cidr": "10.0.0.0/8", "except": ["10.0.0.0/8"]}}), "strict subset"),
         (policy({"ipBlock": {"cidr": "10.0.0.0/8", "except": ["fd00::/8"]}}), "strict subset"),

@@ -11,24 +11,34 @@ _ZONE = re.compile(r"(?:filter_)?IN_(?!policy_|allow-host-ipv6)(.+)")
 """The first such chain that a connection visits in firewalld is named after its zone."""
 
 
-def opening_command(denial: Decision, protocol: str, port: int) -> str:
-    """Return the shell command that lets everybody through a filter that has denied a connection."""
+def opening_command(denial: Decision, protocol: str, port: int, source: str = "") -> str:
+    """Return the shell command that lets a range, by default everybody, through a filter that denied a connection."""
     found = denial.filter
     if any(chain in denial.visited for chain in _UFW_RULES):
-        return f"ufw {'prepend ' if _must_precede(denial, protocol, port) else ''}allow {port}/{protocol}"
+        must_precede = denial.rule in _ufw_rules(denial) if source else _must_precede(denial, protocol, port)
+        allowed = f"from {source} to any port {port} proto {protocol}" if source else f"{port}/{protocol}"
+        return f"ufw {'prepend ' if must_precede else ''}allow {allowed}"
     if found.table.endswith(" firewalld") or "INPUT_ZONES" in denial.visited:
         zones = [match[1] for match in map(_ZONE.fullmatch, denial.visited) if match]
-        options = f"{f'--zone={zones[0]} ' if zones else ''}--add-port={port}/{protocol}"
+        rule = f"rule family=ipv{found.version} source address={source} port port={port} protocol={protocol} accept"
+        addition = f"--add-rich-rule='{rule}'" if source else f"--add-port={port}/{protocol}"
+        options = f"--zone={zones[0]} {addition}" if zones else addition
         return f"firewall-cmd {options} && firewall-cmd --permanent {options}"
     if found.tool == "nft":
-        return f"nft insert rule {found.table} {found.entry} {protocol} dport {port} accept"
+        origin = f" {'ip' if found.version == 4 else 'ip6'} saddr {source}" if source else ""
+        return f"nft insert rule {found.table} {found.entry}{origin} {protocol} dport {port} accept"
     table = "" if found.table == "filter" else f" -t {found.table}"
-    return f"{found.tool.removesuffix('-nft')}{table} -I {found.entry} -p {protocol} --dport {port} -j ACCEPT"
+    origin = f" -s {source}" if source else ""
+    return f"{found.tool.removesuffix('-nft')}{table} -I {found.entry}{origin} -p {protocol} --dport {port} -j ACCEPT"
+
+
+def _ufw_rules(denial: Decision) -> list[Rule]:
+    return [rule for chain in _UFW_RULES for rule in denial.filter.chains.get(chain, ())]
 
 
 def _must_precede(denial: Decision, protocol: str, port: int) -> bool:
     """Return whether a rule of ufw denies the port. `ufw allow` replaces only one with the same port and protocol."""
-    rules = [rule for chain in _UFW_RULES for rule in denial.filter.chains.get(chain, ())]
+    rules = _ufw_rules(denial)
     rule = denial.rule
     if rule is None or rule not in rules:
         return False

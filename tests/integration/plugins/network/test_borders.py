@@ -13,8 +13,12 @@ from windlass.plugin.interfaces.policy import PolicyRule, PolicyState
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass_hostlib.host_access import HostAccess
 from windlass_hostlib.hostnet import firewalld
+from windlass_hostlib.hostnet.host_input import without_trust
+from windlass_hostlib.hostnet.inbound.access import PublishedPort, denials
+from windlass_hostlib.hostnet.inbound.commands import opening_command
+from windlass_hostlib.hostnet.inbound.reading import read_filters
 from windlass_hostlib.hostnet.namespaces import entered
-from windlass_hostlib.hostnet.traffic import Port
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, Port
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.driver import NftablesPolicies
@@ -28,6 +32,14 @@ METADATA = "203.0.113.254", "2001:db8:a::254"
 
 def is_closed(namespace, address, port=8080):
     return connect(namespace, address, port, DROP_SECONDS) != "open"
+
+
+def remedy(lab, client, port):
+    """Return the command that `upgrade` prints for a pod that uses a port of the host."""
+    with entered(lab.host):
+        filters = [without_trust(found, ClusterTraffic("wl0")) for found in read_filters()]
+    denied = denials(filters, PublishedPort(4, "tcp", port, "192.0.2.1"), client, "wl0")
+    return opening_command(denied[0], "tcp", port, PODS[0])
 
 
 def add_ipv6(lab):
@@ -150,11 +162,12 @@ async def test_the_firewall_decides_which_other_ports_of_the_host_pods_reach(lab
         assert is_closed(pod, GATEWAYS[0], 6379)
         assert is_closed(lab.neighbour, "192.0.2.1", 10250)
 
-        firewall.allow(5432, source=PODS[0])
+        firewalls.run(remedy(lab, ips[0], 5432))
         firewall.allow(8080)
         await node.bridge.status()
         assert connect(pod, "192.0.2.1", 5432) == connect(pod, "192.0.2.1") == connect(pod, GATEWAYS[1]) == "open"
         assert is_closed(pod, GATEWAYS[1], 5432)
+        assert is_closed(lab.neighbour, "192.0.2.1", 5432)
         with entered(lab.host):
             generation = read_generation()
             sh(lab.host, "nft add table inet other")

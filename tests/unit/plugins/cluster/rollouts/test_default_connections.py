@@ -1,18 +1,22 @@
 """An upgrade names the tracked connections that could not be opened again. The flows here are only data."""
 
 import socket
+from types import SimpleNamespace
 
 import pytest
 
+from windlass_cluster.rollouts.upgrade.defaults import connections
 from windlass_cluster.rollouts.upgrade.defaults.connections import LOCAL, Machine, find_in
 from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE
 from windlass_hostlib.host_access import METADATA_NAMESPACES, TRUSTED_SOURCES
 from windlass_hostlib.hostnet.inbound.iptables_rules import read_iptables
 from windlass_hostlib.hostnet.traffic import Port
-from windlass_network.nftables.flows import Flow
+from windlass_network.nftables.flows import Flow, FlowTable
 from windlass_network.services.frontends import Endpoint
 
 HOST, POD, VIP, NEIGHBOUR = "192.0.2.1", "10.244.0.2", "10.96.0.5", "192.0.2.7"
+REMOTE_POD, PEER = "10.244.2.0", "192.0.2.2"
+LINKS = {HOST: LOCAL, "172.17.0.2": "docker0", REMOTE_POD: "wlw0123abcd", PEER: "wlw0123abcd"}
 FIREWALL = "-P INPUT DROP\n-A INPUT -s 10.244.0.0/16 -p tcp -m tcp --dport 6379 -j ACCEPT\n"
 
 
@@ -27,7 +31,7 @@ def found(sender, address, port, *, receiver="", rules=FIREWALL, on_pod=None, on
         needed={Port("tcp", 10250), Port("tcp", 9100, HOST)},
         filters=[read_iptables(rules, "iptables-nft", "filter", 4)],
         system={"metadata": {"name": "kube-system", "annotations": on_system}},
-        link_to=lambda address: {HOST: LOCAL, "172.17.0.2": "docker0"}.get(address, "eth0"),
+        link_to=lambda address: LINKS.get(address, "eth0"),
     )
     target = Endpoint(address, port)
     flow = Flow(socket.IPPROTO_TCP, Endpoint(sender, 40000), target, Endpoint(receiver or address, port))
@@ -39,7 +43,12 @@ def test_a_pod_that_uses_a_denied_port_of_the_host_is_named():
     assert message.startswith(
         "pod shop/web: the firewall of node n1 would deny connections to the host's port 5432/tcp"
     )
-    assert "`iptables -I INPUT -p tcp --dport 5432 -j ACCEPT`" in message
+    assert "`iptables -I INPUT -s 10.244.0.0/16 -p tcp --dport 5432 -j ACCEPT`" in message
+
+
+def test_so_are_pods_that_use_it_through_an_encrypted_tunnel():
+    (message,) = found(REMOTE_POD, HOST, 5432)
+    assert message.startswith("pods of other nodes: the firewall of node n1 would deny")
 
 
 def test_a_pod_that_uses_the_metadata_is_named():
@@ -59,6 +68,10 @@ def test_a_machine_that_routes_to_pods_is_named(target):
     [
         ((POD, HOST, 5432), {"rules": "-P INPUT ACCEPT\n"}),
         ((POD, HOST, 5432), {"on_pod": {ACCEPTED: RELEASE}}),
+        ((REMOTE_POD, HOST, 5432), {"on_system": {ACCEPTED: RELEASE}}),
+        ((REMOTE_POD, HOST, 10250), {}),
+        ((PEER, HOST, 5432), {}),
+        (("10.244.1.5", HOST, 5432), {}),
         ((POD, HOST, 6379), {}),
         ((POD, HOST, 10250), {}),
         ((POD, HOST, 9100), {}),
@@ -77,3 +90,54 @@ def test_a_machine_that_routes_to_pods_is_named(target):
 )
 def test_a_connection_that_stays_possible_or_is_accepted_is_not_named(flow, options):
     assert found(*flow, **options) == []
+
+
+def running_pod(name, ip, phase="Running", ports=(), **spec):
+    return {
+        "metadata": {"namespace": "shop", "name": name, "uid": name},
+        "spec": {"containers": [{"ports": [{"protocol": "TCP", **port} for port in ports]}], **spec},
+        "status": {"phase": phase, "podIPs": [{"ip": ip}]},
+    }
+
+
+def node(name, number):
+    status = {
+        "addresses": [{"type": "InternalIP", "address": f"192.0.2.{number}"}],
+        "daemonEndpoints": {"kubeletEndpoint": {"Port": 10250 + number}},
+    }
+    return {"metadata": {"name": name}, "spec": {"podCIDRs": [f"10.244.{number - 1}.0/24"]}, "status": status}
+
+
+@pytest.mark.parametrize(
+    ("tables", "simulated", "is_checked"),
+    [("table inet windlass-bridge-wl0", 0, True), ("table inet windlass-bridge-wl0", 2, False), ("", 0, False)],
+)
+def test_the_ports_that_stay_open_are_read_from_the_cluster(monkeypatch, tables, simulated, is_checked):
+    balanced = {"type": "LoadBalancer", "ports": [{"protocol": "TCP", "port": 8000, "nodePort": 30080}]}
+    objects = {
+        "nodes": [node("n2", 2), node("n1", 1)],
+        "services": [{"spec": balanced}],
+        "pods": [
+            running_pod("web", POD, ports=[{"containerPort": 5432}, {"containerPort": 80, "hostPort": 8080}]),
+            running_pod("ended", POD, "Succeeded"),
+            running_pod("exporter", HOST, ports=[{"containerPort": 9100}], hostNetwork=True),
+        ],
+    }
+    survey = SimpleNamespace(
+        cluster=SimpleNamespace(nodes=simulated, node_name="n1", ingress=""),
+        everything=lambda path: objects.get(path.partition("?")[0].rpartition("/")[2], []),
+    )
+    flows = [
+        Flow(protocol, Endpoint(sender, 40000), Endpoint(HOST, port), Endpoint(HOST, port))
+        for protocol in (socket.IPPROTO_TCP, socket.IPPROTO_ICMP)
+        for sender in (POD, HOST)
+        for port in (5432, 8000, 8080, 9100, 10251, 30080)
+    ]
+    monkeypatch.setattr(connections, "run_tool", lambda tool, *_: tables if tool == "nft" else '[{"type": "local"}]')
+    monkeypatch.setattr(connections, "read_filters", lambda: [read_iptables(FIREWALL, "iptables-nft", "filter", 4)])
+    monkeypatch.setattr(FlowTable, "answered", lambda _table: flows)
+    messages = list(connections.find(survey))
+    assert len(messages) == is_checked
+    for message in messages:
+        assert message.startswith("pod shop/web:")
+        assert "-s 10.244.0.0/24 -p tcp --dport 5432 " in message

@@ -5,6 +5,7 @@ No object declares these, so a client that has been idle for some minutes is not
 
 import json
 import re
+import socket
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
@@ -38,7 +39,8 @@ if TYPE_CHECKING:
     from windlass_network.nftables.flows import Flow
 
 LOCAL = "lo"
-INNER_LINKS = re.compile(r"lo|wlw[0-9a-f]{8}|.+-vx|docker\w+|br-[0-9a-f]{12}")
+ENCRYPTED_LINK = re.compile(r"wlw[0-9a-f]{8}")
+INNER_LINKS = re.compile(rf"lo|{ENCRYPTED_LINK.pattern}|.+-vx|docker\w+|br-[0-9a-f]{{12}}")
 """The links whose clients keep their way to pods, besides the bridge."""
 _PROTOCOLS = {number: name for name, number in PROTOCOL_NUMBERS.items()}
 
@@ -80,8 +82,10 @@ def find(survey: Survey) -> Iterator[str]:
 
 def find_in(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
     """Like `find`, for flows that have had a reply. Pure."""
-    from_pods = [flow for flow in flows if flow.target == flow.receiver and _is_reported(flow.sender.address, machine)]
+    direct = [flow for flow in flows if flow.target == flow.receiver]
+    from_pods = [flow for flow in direct if _is_reported(flow.sender.address, machine)]
     yield from _to_host(from_pods, machine)
+    yield from _through_tunnel(direct, machine)
     yield from _to_metadata(from_pods, machine)
     yield from _to_pods(flows, machine)
 
@@ -91,24 +95,50 @@ def _is_reported(address: str, machine: Machine) -> bool:
 
 
 def _to_host(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
-    clients: dict[tuple[Port, str], dict[str, Obj]] = defaultdict(dict)
+    clients: dict[str, dict[str, Obj]] = defaultdict(dict)
     for flow in flows:
-        address, number = flow.target
-        port = Port(_PROTOCOLS[flow.protocol], number)
-        if port in machine.needed or port._replace(address=address) in machine.needed:
-            continue
-        published = PublishedPort(6 if ":" in address else 4, port.protocol, number, address)
-        denied = denials(machine.filters, published, flow.sender.address, machine.bridge)
-        if denied and address not in machine.cluster_ips and machine.link_to(address) == LOCAL:
+        if denial := _denial(flow, machine, machine.bridge):
             pod = machine.pods[flow.sender.address]
-            clients[port, opening_command(denied[0], port.protocol, number)][pod["metadata"]["uid"]] = pod
-    for (port, command), by_uid in sorted(clients.items()):
+            clients[denial][pod["metadata"]["uid"]] = pod
+    for denial, by_uid in sorted(clients.items()):
         pods = list(by_uid.values())
-        yield (
-            f"{name_objects('pod', pods)}: the firewall of node {machine.name} would deny connections to the host's "
-            f"port {port.number}/{port.protocol}. Allow that port there for the pods' range, or for everybody with "
-            f"`{command}`. To accept this instead, run {how_to_accept('pod', pods[0])}"
-        )
+        yield f"{name_objects('pod', pods)}: {denial} To accept this instead, run {how_to_accept('pod', pods[0])}"
+
+
+def _through_tunnel(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
+    """Check other nodes' pods in an encrypted network. They arrive masqueraded, so none can be named."""
+    if is_accepted(machine.system):
+        return
+    found = set()
+    for flow in flows:
+        sender = flow.sender.address
+        is_pod = _range_of(sender, machine) != sender
+        if is_pod and ENCRYPTED_LINK.fullmatch(link := machine.link_to(sender)):
+            found.add(_denial(flow, machine, link))
+    for denial in sorted(found - {""}):
+        yield f"pods of other nodes: {denial} To accept this instead, run {how_to_accept('namespace', machine.system)}"
+
+
+def _denial(flow: "Flow", machine: Machine, link: str) -> str:
+    """Describe the port of the host that a flow would lose, with the remedy. Return '' if it would lose none."""
+    address, number = flow.target
+    port = Port(_PROTOCOLS[flow.protocol], number)
+    if port in machine.needed or port._replace(address=address) in machine.needed:
+        return ""
+    published = PublishedPort(6 if ":" in address else 4, port.protocol, number, address)
+    denied = denials(machine.filters, published, flow.sender.address, link)
+    if not denied or address in machine.cluster_ips or machine.link_to(address) != LOCAL:
+        return ""
+    command = opening_command(denied[0], port.protocol, number, _range_of(flow.sender.address, machine))
+    return (
+        f"the firewall of node {machine.name} would deny connections to the host's port {number}/{port.protocol}. "
+        f"Run `{command}` there."
+    )
+
+
+def _range_of(address: str, machine: Machine) -> str:
+    """Return the pod range that contains an address, or else the address."""
+    return next((member for member in machine.members if is_within(address, [member])), address)
 
 
 def _to_metadata(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
@@ -162,7 +192,10 @@ def _describe(survey: Survey, bridge: str) -> Machine:
     machines = [address for node in nodes for address in internal_ips(node)]
     machines += [address for found in slices for address in host_access.api_server_addresses(found)]
     namespaces = {found["metadata"]["name"]: found for found in survey.everything("/api/v1/namespaces")}
-    traffic = ClusterTraffic(bridge, unbridged_pods=own["spec"].get("podCIDRs") or ())
+    filters = read_filters()
+    for link in (bridge, *(link for _, link in socket.if_nameindex() if ENCRYPTED_LINK.fullmatch(link))):
+        traffic = ClusterTraffic(link, unbridged_pods=own["spec"].get("podCIDRs") or ())
+        filters = [host_input.without_trust(found, traffic) for found in filters]
     return Machine(
         name,
         bridge,
@@ -170,7 +203,7 @@ def _describe(survey: Survey, bridge: str) -> Machine:
         members=[*ranges, *machines],
         cluster_ips={address for service in services for address in service["spec"].get("clusterIPs") or ()},
         needed={*_own_ports(survey, own), *_workload_ports(pods, slices, services, internal_ips(own))},
-        filters=[host_input.without_trust(found, traffic) for found in read_filters()],
+        filters=filters,
         system=namespaces.get(host_access.SYSTEM_NAMESPACE) or {"metadata": {"name": host_access.SYSTEM_NAMESPACE}},
         link_to=cache(_link_to),
     )

@@ -218,13 +218,9 @@ def test_behind_a_firewall_pods_reach_only_the_ports_that_the_cluster_needs(mach
         return in_pod(f"busybox nc -w 2 {address} {port} -e busybox true && echo open || true") == "open\n"
 
     node = machine.node_ip
-    with ExitStack() as firewall:
-        firewall.enter_context(socket.create_server((HOST, 5432)))
+    with socket.create_server((HOST, 5432)), ExitStack() as firewall:
         assert reaches(HOST, 5432)
-        firewall.callback(run, "iptables", "-P", "INPUT", "ACCEPT")
-        firewall.callback(run, "iptables", "-D", "INPUT", "-i", "lo", "-j", "ACCEPT")
-        run("iptables", "-I", "INPUT", "-i", "lo", "-j", "ACCEPT")
-        run("iptables", "-P", "INPUT", "DROP")
+        firewall.enter_context(denying_firewall())
         for place in (("kubernetes.default.svc", 443), (node, 6443), (node, 10250), (node, 10257)):
             wait_until(lambda place=place: reaches(*place))
         assert not reaches(HOST, 5432)

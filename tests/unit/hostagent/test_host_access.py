@@ -200,3 +200,11 @@ async def test_attaching_a_pod_gives_its_address_its_rights(tmp_path, boxes):
         node.annotate({METADATA_NAMESPACES: "backup"})
         await attach(context, pod("backup"), SimpleNamespace(netns_path="/run/netns/none", ips=["10.0.0.2"]))
         assert node.access.metadata_clients == ("10.0.0.2",)
+
+
+async def test_the_rules_are_left_alone_while_nothing_changes(tmp_path):
+    async with Node(tmp_path).running() as node:
+        node.access = None
+        await node.keeper.admit(pod("shop"), ["10.0.0.2"])
+        node.annotate({"note": "unrelated"})
+        assert await node.settled() is None

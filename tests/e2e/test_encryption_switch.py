@@ -1,5 +1,7 @@
 """Encryption, and then the API's shared address, are switched in a dual-stack cluster of two servers. The tests run in order."""
 
+import socket
+from contextlib import ExitStack
 from ipaddress import ip_address
 from types import SimpleNamespace
 
@@ -7,9 +9,14 @@ import pytest
 
 from tests.support.sites import MARKER, SERVER, Servers, simulated_internet
 from tests.support.waiting import wait_until
+from windlass_hostlib.hostnet.namespaces import entered
 
 pytestmark = [pytest.mark.long, pytest.mark.wireguard, pytest.mark.busybox]
 REQUESTS = "while :; do wget -qO- http://web/small || echo failed; sleep 0.02; done"
+FIREWALL = (
+    "iptables -I INPUT -i lo -j ACCEPT; iptables -I INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; "
+    "iptables -I INPUT -i eth0 -p tcp --dport 6443 -j ACCEPT; iptables -P INPUT DROP"
+)
 CONFIG = '[plugins.config.windlass-controllers]\ncluster_cidrs = ["10.244.0.0/16", "fd00:244::/48"]\n'
 
 
@@ -43,6 +50,26 @@ def mtu_of_pods(sites):
     address = sites.pods.addresses("worker")[0]
     assert " 0% packet loss" in sites.cp.sh(f"busybox ping -c 1 -s {mtu - 28} {address}")
     return mtu
+
+
+def check_behind_firewalls(sites):
+    """The tunnel carries exec and metrics, and opens no other port of a machine to pods."""
+
+    def reaches(pod, host, port):
+        return sites.pods.sh(pod, f"nc -w 2 {host.address} {port} -e true && echo open || echo closed")
+
+    machines = sites.cp, sites.worker
+    with ExitStack() as stack:
+        for host in machines:
+            with entered(f"/run/netns/{host.namespace}"):
+                stack.enter_context(socket.create_server((host.address, 5432)))
+        assert reaches("worker", sites.cp, 5432) == "open"
+        for host in machines:
+            stack.callback(host.sh, "iptables -P INPUT ACCEPT")
+            host.sh(FIREWALL)
+        for pod, host, port in (("worker", sites.cp, 6443), ("worker", sites.cp, 10257), ("cp", sites.worker, 10250)):
+            wait_until(lambda pod=pod, host=host, port=port: reaches(pod, host, port) == "open")
+        assert [reaches(pod, host, 5432) for pod in sites.pods.names for host in machines] == ["closed"] * 4
 
 
 def test_plain_vxlan_is_accepted_only_from_nodes(sites):
@@ -92,6 +119,14 @@ def test_it_is_turned_on_and_off_without_restarting_a_pod(sites):
     during = responses()[first:]
     assert (during.count("failed"), len(during) > 10, pods.containers()) == (0, True, containers)
     print(f"{len(during)} requests")
+
+
+def test_behind_firewalls_the_tunnel_opens_only_the_ports_that_the_cluster_needs(sites):
+    sites.cp.windlass("up", "--encrypt")
+    try:
+        check_behind_firewalls(sites)
+    finally:
+        sites.cp.windlass("up", "--no-encrypt")
 
 
 def test_the_api_responds_at_its_shared_address_until_that_is_removed(sites):

@@ -130,7 +130,7 @@ class HostAccessKeeper:
         await call_network(self._driver.set_access(self._access))
         self._is_applied = True
 
-    async def admit(self, pod: ObjView, addresses: Sequence[str]) -> None:
+    async def admit(self, pod: Obj, addresses: Sequence[str]) -> None:
         """Return once a pod that was just attached has its own rights, and not those of its addresses' last owner.
 
         Raises NetworkDriverError.

@@ -65,7 +65,7 @@ CHOICES = "run `windlass up --encrypt`, or `windlass up --no-encrypt` if you tru
 def test_only_a_private_link_or_a_vpn_is_safe(own, peer, route, link, expected):
     def query(*arguments):
         if arguments[0] != "route":
-            return [{"ifname": "eth0", "addr_info": [{"local": own}], **link}]
+            return [{}, {"ifname": "eth0", "addr_info": [{}, {"local": own}], **link}]  # `ip` may print empty entries
         if route is None:
             raise ConfigError("Network is unreachable")
         return [{"dev": "eth0", **route}]
@@ -202,6 +202,31 @@ def test_a_worker_moves_to_another_network_only_after_a_choice(api, data_dir, mo
     assert moved == ["10.0.0.2"] * 2
 
 
+@pytest.mark.parametrize(
+    ("worker", "code"),
+    [
+        (replace(WORKER, joined="https://10.0.0.3:6443"), 503),
+        (replace(WORKER, runtime="hollow"), 503),
+        (WORKER, 401),
+        (WORKER, 404),
+    ],
+    ids=["same link", "no pod network", "revoked", "deleted"],
+)
+def test_a_move_that_no_choice_would_change_does_not_wait_for_one(api, data_dir, monkeypatch, worker, code):
+    def move_node(*_):
+        raise JoinError("the move was requested")
+
+    monkeypatch.setattr(resuming, "move_node", move_node)
+    api.nodes = [node("worker", "10.0.0.7")]
+    api.code = code
+    with pytest.raises(JoinError, match="the move was requested"):
+        resuming.Resumption(worker, data_dir, None, wait_seconds=0)._move(worker)
+
+
+def test_nodes_on_one_link_are_not_reported(api, data_dir):
+    assert not list(choice.report_clear_text(CONTROL_PLANE, data_dir, [node("near", "10.0.0.3")]))
+
+
 def test_exposed_nodes_are_named_until_the_network_is_trusted(api, data_dir):
     other = node("other", "10.8.0.2")
     other["metadata"] = {"name": "other", "labels": {CONTROL_PLANE_LABEL: ""}}
@@ -235,3 +260,10 @@ def test_another_machine_is_checked_from_a_control_plane(api, data_dir):
     assert clear_text.read_protection(data_dir) is Protection.TRUSTED
     api.nodes = [node("first", "10.0.0.2", Stage.ON)]
     assert clear_text.read_protection(data_dir) is Protection.ENCRYPTED
+
+
+def test_only_a_control_plane_checks_another_machine(api, data_dir):
+    WORKER.save(data_dir)
+    for other in (data_dir, DataDir(data_dir.root / "empty")):
+        with pytest.raises(ConfigError, match="is not the data directory of a control plane"):
+            clear_text.read_protection(other)

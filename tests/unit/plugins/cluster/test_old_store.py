@@ -72,6 +72,6 @@ def test_a_log_without_its_database_is_deleted_but_not_a_copy_of_the_users(data_
     copy = data_dir.root / "state.db.converted-20260101T000000Z.mine"
     log.touch()
     copy.touch()
-    assert str(log) in check_retired_database(data_dir).detail
+    assert check_retired_database(data_dir).detail.endswith(f"can be read from {log}")
     replace_retired_databases(data_dir)
     assert (log.exists(), copy.exists()) == (False, True)

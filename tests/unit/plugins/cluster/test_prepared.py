@@ -128,7 +128,8 @@ def publish(directory, monkeypatch):
 def test_a_machine_accepts_only_the_ca_that_the_prepared_key_has_signed(directory, data_dir, tmp_path, publish):
     Prepared.read(directory, None).install_authority(data_dir)
     genuine = (data_dir.root / ENDORSEMENT).read_text()
-    assert {publish(data_dir.pki, genuine).with_endorsed_ca().ca_hash} == known_authorities(data_dir)
+    verified = _verify_cluster(publish(data_dir.pki, genuine), DataDir(tmp_path / "new"), is_new=True)
+    assert {verified.ca_hash} == known_authorities(data_dir)
     other = CertificateAuthority(tmp_path / "other").directory
     certificate = (other / "ca.crt").read_bytes()
     self_made = endorse(certificate_key_hash(certificate), certificate, (other / "ca.key").read_bytes())
@@ -151,6 +152,9 @@ def test_the_prepared_key_never_gives_a_node_another_ca(directory, data_dir, tmp
     monkeypatch.setattr(bootstrap, "fetch", lambda *_, **__: (0, b"Connection refused"))
     with pytest.raises(NotYetError, match="cannot be verified"):
         _verify_cluster(joining, data_dir, is_new=False)
+    (own,) = known_authorities(data_dir)
+    with_own_hash = replace(joining, ca_hash=own)
+    assert _verify_cluster(with_own_hash, data_dir, is_new=False) == with_own_hash  # needs no server
 
 
 def test_a_cluster_that_nobody_could_join_is_rejected(directory, data_dir, tmp_path):

@@ -28,7 +28,7 @@ def check(tmp_path):
             if script == encrypting.TRY_WIREGUARD and not has_wireguard:
                 raise MachineError("Unknown device type")
             link = {"ifname": "eth0", "addr_info": [{"local": "10.0.0.2"}]}
-            return ["Welcome!", json.dumps([{"dev": "eth0", **route} if "route" in arguments else link])]
+            return ["Welcome!", json.dumps([{"dev": "eth0", **route} if "route" in arguments else link]), "Goodbye!"]
 
         network = NetworkCheck(data_dir, "https://10.0.0.3:6443", "", protection)
         return network.exposure(SimpleNamespace(run=run), "10.0.0.2", sudo=False)

@@ -34,7 +34,7 @@ def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) ->
     for result in results:
         for warning in result.warnings:
             if warning not in frequent:
-                report(f"warning: {result.location}: {result.label}: {warning}", err=True)
+                report(": ".join(filter(None, ("warning", result.location, result.label, warning))), err=True)
         if result.error is None:
             action = (result.action, ACTION_STYLES.get(result.action, "dim"))
             reason = f": {result.hint}" if result.hint else ""

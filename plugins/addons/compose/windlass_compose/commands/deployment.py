@@ -4,6 +4,7 @@ import json
 import sys
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import redirect_stdout
+from dataclasses import replace
 from importlib.util import find_spec
 
 from windlass import Obj
@@ -100,8 +101,10 @@ async def apply(
     results = await apply_manifests(
         client, json.dumps(objects), default_namespace=conversion.namespace, force=True, apply_set=apply_set
     )
+    noted = [result for result in results if result.error or result.warnings]
     with redirect_stdout(sys.stderr):
-        show_results([result for result in results if result.error or result.warnings])
+        # A warning's location is in the generated manifests, which the user does not have.
+        show_results([result if result.error else replace(result, location="") for result in noted])
     created = {result.name for result in results if result.kind == "PersistentVolume" and result.action == "created"}
     for obj in objects:
         is_new_volume = obj["kind"] == "PersistentVolume" and obj["metadata"]["name"] in created

@@ -105,3 +105,11 @@ def test_each_port_of_a_compose_service_is_reported(case, tmp_path):
     assert windlass(case, "apply", "-f", str(file)).count(CLOSED) == 2
     case.cluster.advance(5)
     assert [one["reason"] for one in case.diagnose()["problems"]].count("ClosedByFirewall") == 2
+
+
+def test_a_compose_command_names_no_line_of_its_generated_manifests(case, tmp_path):
+    set_firewall(case)
+    file = tmp_path / "compose.yaml"
+    file.write_text("name: closed\nservices: {web: {image: nginx, ports: ['8091:80']}}")
+    result = run_windlass(["compose", "--kubeconfig", str(case.cluster.kubeconfig), "-f", str(file), "create"])
+    assert f"warning: service/web--published: port 8091/tcp {CLOSED}; to open it, run `iptables" in result.stderr

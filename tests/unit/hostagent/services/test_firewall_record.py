@@ -102,6 +102,12 @@ def test_what_was_not_tried_is_not_called_closed(monkeypatch):
     assert (ranges.addresses, ranges.ports) == ([("10.0.0.2", "223.255.255.255")], ((1, 79),))
 
 
+def test_rules_for_multicast_and_for_port_0_do_not_extend_the_ranges():
+    found = input_filter("-d 239.255.255.250/32 -p udp -m udp --dport 0:1900 -j ACCEPT")
+    for ranges in closed_ranges.summarize([found], OUTSIDE, []).closed:
+        assert (ranges.addresses, ranges.ports) == ([("0.0.0.0", "223.255.255.255")], ((1, 65535),))
+
+
 def test_only_links_to_other_machines_are_outside():
     def link(name, address, *flags, **entry):
         return {"ifname": name, "flags": flags, "addr_info": [{}, {"local": address, **entry}]}

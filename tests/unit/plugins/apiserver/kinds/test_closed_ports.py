@@ -123,6 +123,10 @@ def test_nodes_with_the_same_command_are_named_together():
     assert old.remedy == "run `iptables-legacy -I INPUT -p tcp --dport 8080 -j ACCEPT` as root on node old"
 
 
+def test_no_node_is_read_for_an_object_that_publishes_nothing():
+    assert NodeFirewalls(reader=None).closures(published_service("ClusterIP")) == []
+
+
 def test_a_large_range_of_ports_gives_a_few_reports():
     service = published_service(ports=[{"port": port} for port in range(1000, 2000)])
     assert len(ports(service)) == MAX_CLOSURES

@@ -12,8 +12,9 @@ from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE,
 
 @pytest.fixture
 def found(monkeypatch):
-    def find(obj, *rules, policy="DROP", tables="table inet windlass\n", nodes=0):
-        monkeypatch.setattr(published_ports, "read_filters", lambda: [input_filter(*rules, policy=policy)])
+    def find(obj, *rules, policy="DROP", tables="table inet windlass\n", nodes=0, version=4):
+        filters = [input_filter(*rules, policy=policy, version=version)]
+        monkeypatch.setattr(published_ports, "read_filters", lambda: filters)
         monkeypatch.setattr(published_ports, "read_outside", lambda _: OUTSIDE)
         monkeypatch.setattr(published_ports, "can", lambda _: True)
         monkeypatch.setattr(published_ports, "find_tool", str)
@@ -53,6 +54,12 @@ def test_a_rule_for_the_port_is_the_remedy_even_if_it_names_a_source(found):
 def test_a_network_that_is_trusted_with_every_port_does_not_hide_the_change(found):
     (message,) = found(published_service(), "-s 100.64.0.0/10 -j ACCEPT")
     assert "to all but 100.64.0.0/10." in message
+
+
+@pytest.mark.parametrize(("version", "tool"), [(4, "iptables"), (6, "ip6tables")])
+def test_a_port_is_named_if_only_one_ip_version_would_close(found, version, tool):
+    (message,) = found(published_service("NodePort", ipFamilies=["IPv4", "IPv6"]), version=version)
+    assert f"with `{tool} -I INPUT -p tcp --dport 30080 -j ACCEPT` there" in message
 
 
 def test_what_does_not_change_is_not_named(found):

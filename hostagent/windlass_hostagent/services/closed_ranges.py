@@ -32,7 +32,7 @@ _UNICAST = {4: (0, network_span("224.0.0.0")[0] - 1), 6: (0, network_span("fe80:
 
 def summarize(filters: Sequence[Filter], outside: Outside, cluster: Sequence[str]) -> Firewall:
     """Return the node's record. `cluster` has the addresses and ranges of nodes and pods."""
-    closed = []
+    closed: list[ClosedRanges] = []
     for version in (4, 6):
         own = [found for found in filters if found.version == version]
         if own and any(ipaddress.ip_address(address).version == version for address in outside.addresses):

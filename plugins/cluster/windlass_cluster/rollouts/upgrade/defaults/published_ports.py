@@ -79,7 +79,7 @@ class _Host:
 
     def loss_of(self, published: Publication) -> Access | None:
         """Return who would still reach a port, or None if the administrator has allowed it at any of its addresses."""
-        losses = []
+        losses: list[Access] = []
         addresses = published.addresses_on(self._node, self._outside.addresses)
         for version in (4, 6):
             own = [address for address in addresses if (":" in address) == (version == 6)]

@@ -6,7 +6,7 @@ A built-in workload's pods may have the errors of its stored template. An operat
 from collections.abc import Iterator
 
 from windlass.apimachinery.meta import get_controller_of
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_cluster.rollouts.upgrade.defaults.survey import Survey, how_to_accept, name_objects
 from windlass_kinds.core.v1.pods.feature_gates import is_from_template
 from windlass_kinds.core.v1.pods.newer_rules import validate_newer_rules
@@ -43,7 +43,7 @@ def _active(survey: Survey) -> Iterator[tuple[str, Obj, Obj]]:
             yield "job", job, job["spec"]["template"]["spec"]
 
 
-def _has_other_template(survey: Survey, pod: Obj, owner: Obj) -> bool:
+def _has_other_template(survey: Survey, pod: Obj, owner: ObjView) -> bool:
     """Return whether a StatefulSet's partition keeps a pod on a revision whose error the template no longer has."""
     if owner["kind"] != "StatefulSet":
         return False
@@ -57,7 +57,7 @@ def _has_other_template(survey: Survey, pod: Obj, owner: Obj) -> bool:
     return False
 
 
-def _remedy(owner: Obj) -> str:
+def _remedy(owner: ObjView) -> str:
     if owner["kind"] == "Node":
         return f"Correct its file on node {owner['name']}"
     if owner["kind"] == "StatefulSet":

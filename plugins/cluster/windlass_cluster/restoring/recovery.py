@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from copy import deepcopy
 from pathlib import Path
-from typing import Any
 
 import tomli_w
 
@@ -18,13 +17,6 @@ from windlass_cluster.restoring.preview import preview_directory, using_plugins_
 from windlass_cluster.restoring.rules import Rules, load_plugins
 from windlass_cluster.restoring.wording import describe_plan
 from windlass_cluster.rollouts.restoring import plugin_configurations, preview_plugins
-
-REMOVED_SETTINGS = (
-    ("hostagent", "verify_pull_credentials"),
-    ("plugins", "config", "windlass-admission", "strict_validation"),
-    ("plugins", "config", "windlass-devices-claims", "granular_status_authorization"),
-)
-"""A backup of an earlier release may have these keys, with which the cluster would not start."""
 
 
 def plan_recovery(
@@ -53,7 +45,6 @@ def _edited_configuration(restore: Restore, files: dict[str, bytes]) -> Iterator
     except ValueError as error:
         raise BackupError(f"the backup's {CONFIG_FILE} is invalid: {error}. Give an earlier --snapshot") from error
     unedited = deepcopy(config)
-    _drop_removed_settings(config)
     inherited = json.loads(files.get(INHERITED_FILE, b"{}"))
     sections = config.get("plugins", {}).get("config", {})
     restore.configurations = [sections, inherited, *plugin_configurations(restore.objects)]
@@ -63,14 +54,6 @@ def _edited_configuration(restore: Restore, files: dict[str, bytes]) -> Iterator
         _use_included_config(files)
     if INHERITED_FILE in files:
         files[INHERITED_FILE] = json.dumps(inherited).encode()
-
-
-def _drop_removed_settings(config: dict[str, Any]) -> None:
-    for *tables, key in REMOVED_SETTINGS:
-        section = config
-        for name in tables:
-            section = section.get(name, {})
-        section.pop(key, None)
 
 
 def _use_included_config(files: dict[str, bytes]) -> None:

@@ -11,6 +11,7 @@ from windlass.cli.local.output import report, warn
 from windlass.errors import BackupError
 from windlass.store.backup.files import CONFIG_FILE, OPTIONS_FILE, PLAIN_FILES
 from windlass.store.zookeeper.url import CREDENTIALS_FILE
+from windlass_cluster.store.removed_settings import without_removed_settings
 
 TOKEN_KEY_FILE = f"pki/{KEY_FILE}"
 REPLACED_FILE = "replaced-cas"
@@ -55,7 +56,7 @@ def install_keys(data_dir: DataDir, files: Mapping[str, bytes], store: str) -> N
 
 def _options(data_dir: DataDir, files: Mapping[str, bytes], store: str) -> dict[str, bytes]:
     """Return the configuration file and the options, which name its new place unless the original exists."""
-    contents = {CONFIG_FILE: files[CONFIG_FILE]} if CONFIG_FILE in files else {}
+    contents = {CONFIG_FILE: without_removed_settings(files[CONFIG_FILE])} if CONFIG_FILE in files else {}
     if OPTIONS_FILE not in files:
         return contents
     options = json.loads(files[OPTIONS_FILE])

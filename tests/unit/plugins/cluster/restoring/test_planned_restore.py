@@ -21,6 +21,7 @@ from windlass.auth.service_accounts.keys import load_or_create
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import BackupError
 from windlass.store.backup import encryption, transfer
+from windlass.store.backup.files import collect_keys
 from windlass.store.backup.format import PART_BYTES
 from windlass.store.identity import IDENTITY, Identity
 from windlass.store.sqlite import SqliteStore
@@ -30,7 +31,7 @@ from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.restoring.contents import encode_backup
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.model import Plugin, Rollout
-from windlass_cluster.store.keys import REPLACED_FILE, TOKEN_KEY_FILE
+from windlass_cluster.store.keys import REPLACED_FILE, TOKEN_KEY_FILE, install_keys
 from windlass_history.server.database import Database
 from windlass_history.server.recorder import FILE
 from windlass_history.server.tables import Entry, Kind, Tables
@@ -263,20 +264,26 @@ def test_a_drill_applies_third_parties_rules_and_names_those_without(tmp_path):
 
 
 @pytest.mark.long
-def test_a_backup_loses_the_settings_that_no_longer_exist(tmp_path):
-    CLUSTER.save(DataDir(tmp_path))
-    config = b"""
+def test_a_backup_loses_the_settings_that_no_longer_exist(machine, tmp_path):
+    files = collect_keys(machine.root, None)
+    files["config.toml"] = b"""
         hostagent = {verify_pull_credentials = true, max_pods = 7}
         plugins.config.windlass-admission.strict_validation = true
         plugins.config.windlass-devices-claims.granular_status_authorization = true
     """
-    files = {"cluster.json": (tmp_path / "cluster.json").read_bytes(), "config.toml": config}
     plan_recovery(restore_of([], None), files, {})
+    install_keys(DataDir(tmp_path / "new"), files, "")
     sections = {"windlass-admission": {}, "windlass-devices-claims": {}}
-    assert tomllib.loads(files["config.toml"].decode()) == {
+    assert tomllib.loads((tmp_path / "new/config.toml").read_text()) == {
         "hostagent": {"max_pods": 7},
         "plugins": {"config": sections},
     }
+
+
+@pytest.mark.parametrize("content", [b"hostagent.max_pods = 7  # small", b"[invalid"])
+def test_another_configuration_is_restored_unchanged(tmp_path, content):
+    install_keys(DataDir(tmp_path), {"config.toml": content}, "")
+    assert (tmp_path / "config.toml").read_bytes() == content
 
 
 @pytest.mark.long

@@ -43,8 +43,16 @@ def _is_on_nodes(service: ObjView) -> bool:
     return bool(_status_ips(service) and balancer_records(service).get(NODE_ADDRESSES))
 
 
+def _node_addresses(write: PendingWrite) -> set[str]:
+    return {
+        canonical_ip(entry["address"])
+        for node in write.backend.reader.list("nodes")
+        for entry in (node.get("status") or {}).get("addresses") or ()
+    }
+
+
 def taken_addresses(write: PendingWrite) -> Iterator[str]:
-    """Yield a reason for each address or port that a Service would take from whoever has it."""
+    """Yield a reason for each address or port that a Service would take from its present user."""
     for field, values_of in (("spec.externalIPs", _external_ips), ("status.loadBalancer", _status_ips)):
         for address in _added(write, values_of):
             yield (
@@ -62,11 +70,7 @@ def _taken_external_ports(write: PendingWrite) -> Iterator[str]:
     if not addresses or not ports:
         return
     reader = write.backend.reader
-    used = {
-        canonical_ip(entry["address"])
-        for node in reader.list("nodes")
-        for entry in (node.get("status") or {}).get("addresses") or ()
-    }
+    used = _node_addresses(write)
     for other in reader.list("services"):
         if other["metadata"]["namespace"] != write.namespace:
             used |= _external_ips(other) | _status_ips(other)
@@ -100,7 +104,10 @@ def _endpoint_ips(obj: ObjView) -> set[str]:
 
 
 def foreign_endpoints(write: PendingWrite) -> Iterator[str]:
-    """Yield a reason for each added endpoint that is in the cluster's ranges, but is no pod of the namespace."""
+    """Yield a reason for each added endpoint that is in the cluster, but is no pod of the namespace.
+
+    A node counts too, because its firewall lets the cluster's traffic reach an endpoint.
+    """
     added = _added(write, _endpoint_ips)
     if not added:
         return
@@ -114,7 +121,8 @@ def foreign_endpoints(write: PendingWrite) -> Iterator[str]:
         if pod["status"].get("phase") not in ("Succeeded", "Failed")
         for entry in pod["status"].get("podIPs") or ()
     }
+    nodes = _node_addresses(write)
     for text in added:
         address = ipaddress.ip_address(text)
-        if text not in own and any(address in network for network in networks):
+        if text not in own and (text in nodes or any(address in network for network in networks)):
             yield f"the endpoint {text} is an address in the cluster, but no pod of namespace {write.namespace} has it"

@@ -268,11 +268,14 @@ async def test_an_older_load_balancer_takes_no_port_of_the_nodes(api, on_nodes):
 
 async def test_endpoints_in_the_cluster_are_the_namespaces_own_pods(api):
     await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}, "spec": {"podCIDRs": ["10.244.0.0/24"]}})
+    addresses = [{"type": "InternalIP", "address": "192.0.2.1"}]
+    await patch(api, "/api/v1/nodes/n1/status", {"status": {"addresses": addresses}})
+    await api.get("/api/v1/nodes")
     pods = "/api/v1/namespaces/ann/pods"
     for name, ip, phase in (("own", "10.244.0.5", "Running"), ("ended", "10.244.0.6", "Succeeded")):
         await api.ok("POST", pods, {"metadata": {"name": name}, "spec": {"containers": [{"name": "c", "image": "i"}]}})
         await patch(api, f"{pods}/{name}/status", {"status": {"phase": phase, "podIP": ip, "podIPs": [{"ip": ip}]}})
-    for ip, is_rejected in (("10.244.0.5", False), ("192.0.2.5", False), ("10.244.0.6", True)):
+    for ip, is_rejected in (("10.244.0.5", False), ("192.0.2.5", False), ("10.244.0.6", True), ("192.0.2.1", True)):
         metadata = {"generateName": "web-"}
         for where, body in (
             ("/api/v1/namespaces/ann/endpoints", {"subsets": [{"notReadyAddresses": [{"ip": ip}]}]}),

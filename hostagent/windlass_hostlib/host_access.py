@@ -1,7 +1,7 @@
 """What crosses the border between a node's pods and the rest of the world. The agent decides, and the driver enforces.
 
 The administrator's exceptions are annotations of the Namespace `kube-system`. A namespace's own labels would not do:
-whoever may create a namespace chooses them.
+the user who creates a namespace chooses them.
 """
 
 import ipaddress

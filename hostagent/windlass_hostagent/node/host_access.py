@@ -1,4 +1,4 @@
-"""Tells the network driver which ports of the host pods need, and which exceptions the administrator has made.
+"""Passes the host's ports that pods need, and the administrator's exceptions, to the network driver.
 
 The last result is stored, so that an agent that starts closes nothing before it has read the API.
 """

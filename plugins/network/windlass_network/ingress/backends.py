@@ -113,7 +113,7 @@ class Backends:
         addresses = self._cluster.addresses.get(host)
         if addresses is not None and not addresses:
             self._warn(ingress, "HostNotFound", f"the name {host} does not resolve on the host of the ingress")
-        # Whoever controls the name could otherwise publish any pod, since no policy shuts out the ingress's node.
+        # The name's owner could otherwise publish any pod, since no policy shuts out the ingress's node.
         inside = [address for address in addresses or () if self._is_in_cluster(address)]
         for address in inside:
             message = f"{host} leads to {address} in the cluster, which is skipped; write NAME.NAMESPACE.svc instead"

@@ -145,3 +145,13 @@ def test_names_from_the_firewall_cannot_change_the_transaction():
 def test_a_filter_gets_only_the_addresses_of_its_ip_version():
     dual_stack = Cluster(pods=["fd00:244::/48", *CLUSTER.pods], nodes=["2001:db8::7"])
     assert ruleset(FIREWALL, dual_stack) == ruleset(FIREWALL, CLUSTER)
+
+
+async def test_without_a_firewall_a_failure_of_nft_closes_nothing(host, monkeypatch):
+    async def fail_to_remove(lines):
+        if lines == list(REMOVAL):
+            raise NetworkDriverError("nft failed")
+
+    monkeypatch.setattr(host, "commit", fail_to_remove)
+    with pytest.raises(NetworkDriverError, match="nft failed"):
+        await host.change([])

@@ -287,3 +287,8 @@ def test_a_large_negated_concatenation_counts_as_an_unreadable_list():
 def test_a_single_allowed_client_is_named_by_its_address():
     found = iptables("DROP", "-A INPUT -s 192.0.2.7/32 -j ACCEPT")
     assert access_to([found], WEB, ["eth0"]).allowed == ("192.0.2.7",)
+
+
+def test_a_rule_for_the_other_ip_version_names_no_client():
+    other = iptables("DROP", "-A INPUT -s 2001:db8::7/128 -j ACCEPT", tool="ip6tables-nft", version=6)
+    assert access_to([iptables("DROP"), other], WEB, ["eth0"]).reach is Reach.CLOSED

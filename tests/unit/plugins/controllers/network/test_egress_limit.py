@@ -15,7 +15,7 @@ from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pods.steps import network
 from windlass_hostagent.policies.confined_clients import ConfinedClients
-from windlass_hostagent.policies.limit import EgressLimiter, LimitSources
+from windlass_hostagent.policies.limit import EgressLimiter, LimitSources, LimitTable
 from windlass_hostagent.policies.limit_rules import LimitPlan, node_places, ruleset
 from windlass_kinds.objects.egress import EgressLimit
 
@@ -93,6 +93,15 @@ async def test_the_address_of_a_pod_that_has_ended_is_no_longer_limited(cluster)
         return POD not in node.table.plan.own_pods
 
     await cluster.eventually(is_released)
+
+
+def test_an_intact_table_is_not_replaced(tmp_path, monkeypatch):
+    run_tool = Mock(return_value="the listed table")
+    monkeypatch.setattr("windlass_hostagent.policies.limit.run_tool", run_tool)
+    table = LimitTable(tmp_path)
+    table.apply(LimitPlan([POD]))
+    table.apply(LimitPlan([POD]))
+    assert sum("stdin" in call.kwargs for call in run_tool.call_args_list) == 1
 
 
 def test_each_family_has_its_own_rule():

@@ -96,6 +96,9 @@ def generated(name, *rules):
     return found
 
 
+INCOMING = policy("incoming") | {"spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
+
+
 async def node_with(cluster, *policies, blocks_dns=True):
     """Return the parts of a node whose enforcer does not run yet. The cluster has no Service for DNS."""
     for one in policies:
@@ -148,7 +151,8 @@ async def test_a_node_blocks_dns_or_reports_that_its_driver_cannot(
         ([policy("deny"), generated("internal", CLUSTER_DNS)], SERVER),
         ([policy("deny"), policy("dns", CLUSTER_DNS)], None),
         ([generated("internal", CLUSTER_DNS), policy("mail", {"ports": [{"port": 25}]})], None),
-        ([generated("outer") | {"spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}], None),
+        ([INCOMING], None),
+        ([policy("deny"), INCOMING], set()),
     ],
 )
 async def test_a_pod_without_a_way_out_loses_its_node_and_outside_names(cluster, policies, on_node):
@@ -159,9 +163,9 @@ async def test_a_pod_without_a_way_out_loses_its_node_and_outside_names(cluster,
 
 
 async def test_a_policy_for_incoming_traffic_denies_no_query(cluster):
-    node = await node_with(cluster, policy("deny") | {"spec": {"podSelector": {}, "policyTypes": ["Ingress"]}})
+    node = await node_with(cluster, INCOMING)
     await start(cluster, node)
-    assert not node.driver.policies["default", "deny"].denied_dns
+    assert not node.driver.policies["default", "incoming"].denied_dns
 
 
 async def test_a_pod_does_not_start_before_a_new_agent_has_read_the_policies(cluster):

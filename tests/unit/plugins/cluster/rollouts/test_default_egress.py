@@ -25,7 +25,7 @@ def found(*policies, phase="Running", annotations=None, dns_annotations=None, dn
         "/api/v1/pods": [{"metadata": metadata, "spec": {"nodeName": "n1", **spec}, "status": {"phase": phase}}],
         "/api/v1/nodes": [{"metadata": {"name": "n1"}, "spec": {"podCIDRs": ["10.244.3.0/24"]}}],
         "/api/v1/namespaces": [{"metadata": system}],
-        "/api/v1/namespaces/kube-system/services": [service],
+        "/api/v1/namespaces/kube-system/services": [{"metadata": {"name": "other"}, "spec": {}}, service],
     }
     api = SimpleNamespace(get=lambda path: {"items": served[path]})
     cluster = SimpleNamespace(joined=False, has_pod_network=True, network="bridge")
@@ -60,6 +60,12 @@ def test_a_policy_is_named_with_its_pods_and_the_remedy(rules):
 )
 def test_a_pod_that_loses_nothing_is_not_named(policies, options):
     assert found(*policies, **options) == []
+
+
+@pytest.mark.parametrize(("joined", "has_pod_network"), [(True, True), (False, False)])
+def test_a_worker_and_a_node_without_a_pod_network_read_nothing(joined, has_pod_network):
+    cluster = SimpleNamespace(joined=joined, has_pod_network=has_pod_network)
+    assert list(egress.find(Survey(cluster, None, None))) == []
 
 
 def test_an_internal_service_that_names_the_machine_is_named():

@@ -20,7 +20,7 @@ from tests.support.waiting import wait_until
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import NetworkNamespaces, private_network
 from windlass_hostlib.host_access import METADATA_NAMESPACES, TRUSTED_SOURCES
-from windlass_kinds.objects.firewalls import CLOSED_PORTS
+from windlass_kinds.rules.firewalls import CLOSED_PORTS
 
 pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox]
 ROOT = Path(__file__).parents[2]

@@ -3,7 +3,7 @@
 from windlass_hostagent.services.closed_ranges import summarize
 from windlass_hostlib.hostnet.inbound.iptables_rules import read_iptables
 from windlass_hostlib.hostnet.inbound.outside import Outside
-from windlass_kinds.objects.firewalls import CLOSED_PORTS
+from windlass_kinds.rules.firewalls import CLOSED_PORTS
 
 ADDRESS = "198.51.100.10"
 OUTSIDE = Outside(["eth0"], [ADDRESS, "2001:db8::10"])

@@ -21,7 +21,7 @@ from windlass_hostlib.hostnet.inbound.model import (
     network_span,
 )
 from windlass_hostlib.hostnet.inbound.outside import Outside
-from windlass_kinds.objects.firewalls import PORT, ClosedRanges, Firewall
+from windlass_kinds.rules.firewalls import PORT, ClosedRanges, Firewall
 
 MAX_TRIES = 4000
 """For each IP version. It limits the time and the record's size. What has not been tried is not called closed."""

@@ -15,7 +15,7 @@ from windlass_hostagent.services.closed_ranges import summarize
 from windlass_hostlib.hostnet.inbound.model import Filter
 from windlass_hostlib.hostnet.inbound.outside import read_outside
 from windlass_hostlib.reachability.topology import host_addresses
-from windlass_kinds.objects.firewalls import CLOSED_PORTS
+from windlass_kinds.rules.firewalls import CLOSED_PORTS
 
 REFRESH_SECONDS = 60.0
 """The host's addresses and the other nodes change without a change of the firewall."""

@@ -51,7 +51,7 @@ from windlass_api.manifests.ownership import OF_OTHER_FILES, Membership, Ownersh
 from windlass_api.manifests.releasing import NOT_CREATED, release, set_labels
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
-from windlass_kinds.objects.firewalls import NodeFirewalls
+from windlass_kinds.rules.firewalls import NodeFirewalls
 
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 _OWN_RECORDS = frozenset(RECORDS) - {PART_OF}

@@ -21,7 +21,7 @@ from windlass_api.flowcontrol.ticket import Ticket
 from windlass_api.manifests.access import check_may_write
 from windlass_api.manifests.body import Converter, read_body
 from windlass_api.manifests.results import MANIFESTS
-from windlass_kinds.objects.firewalls import NodeFirewalls
+from windlass_kinds.rules.firewalls import NodeFirewalls
 
 BODY_LIMIT_FACTOR = 3
 """Operators ship bundles of CRDs that are larger than one object may be."""

@@ -23,7 +23,7 @@ from windlass_api.manifests.ownership import Ownership
 from windlass_api.manifests.pruning import Pruner
 from windlass_api.manifests.results import Result, summarize
 from windlass_api.manifests.subrequests import Subrequests
-from windlass_kinds.objects.firewalls import NodeFirewalls
+from windlass_kinds.rules.firewalls import NodeFirewalls
 
 _NAME_OF_PATHS = re.compile(r"(.*-)?[0-9a-f]{16}")
 

@@ -11,7 +11,7 @@ from windlass import NetworkDriverError
 from windlass.clock import SystemClock
 from windlass_hostagent.services import closed_ranges, firewall_record
 from windlass_hostlib.hostnet.inbound.outside import Outside, outside_of
-from windlass_kinds.objects.firewalls import CLOSED_PORTS
+from windlass_kinds.rules.firewalls import CLOSED_PORTS
 from windlass_network.nftables.gate import keeper as gate
 
 

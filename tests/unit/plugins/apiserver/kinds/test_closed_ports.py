@@ -15,7 +15,7 @@ from tests.support.closed_ports import (
 )
 from windlass.apimachinery.names import HOST_ADDRESS
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES
-from windlass_kinds.objects.firewalls import CLOSED_PORTS, MAX_CLOSURES, Closure, NodeFirewalls
+from windlass_kinds.rules.firewalls import CLOSED_PORTS, MAX_CLOSURES, Closure, NodeFirewalls
 
 DENY_ALL = record_of(input_filter())
 PRIVATE = "172.31.0.1"

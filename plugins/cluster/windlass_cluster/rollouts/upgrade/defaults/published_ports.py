@@ -13,8 +13,8 @@ from windlass_hostlib.hostnet.inbound.outside import read_outside
 from windlass_hostlib.hostnet.inbound.reading import read_filters
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.reachability.topology import host_addresses
-from windlass_kinds.objects.firewalls import quote_commands
-from windlass_kinds.objects.published_ports import Publication, publications
+from windlass_kinds.rules.firewalls import quote_commands
+from windlass_kinds.rules.published_ports import Publication, publications
 
 PROXY_TABLE = "table inet windlass"
 """Without it, a process serves the ports, and the firewall already applies to them."""

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.types import Obj, ObjView
 from windlass_cluster.rollouts.upgrade.defaults.survey import Survey, how_to_accept, name_objects
-from windlass_kinds.objects.published_ports import pod_spec_of
+from windlass_kinds.rules.published_ports import pod_spec_of
 
 CHECKING_RUNTIMES = ("docker", "containerd", "cri-o", "hollow", "")
 """The node leaves the handler to these, as before. One without a name has not reported yet."""

@@ -11,7 +11,7 @@ from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE
 from windlass_hostlib.host_access import METADATA_NAMESPACES, TRUSTED_SOURCES
 from windlass_hostlib.hostnet.inbound.iptables_rules import read_iptables
 from windlass_hostlib.hostnet.traffic import Port
-from windlass_network.nftables.flows import Flow, FlowTable
+from windlass_network.nftables.flows import Flow
 from windlass_network.services.frontends import Endpoint
 
 HOST, POD, VIP, NEIGHBOUR = "192.0.2.1", "10.244.0.2", "10.96.0.5", "192.0.2.7"
@@ -135,7 +135,7 @@ def test_the_ports_that_stay_open_are_read_from_the_cluster(monkeypatch, tables,
     ]
     monkeypatch.setattr(connections, "run_tool", lambda tool, *_: tables if tool == "nft" else '[{"type": "local"}]')
     monkeypatch.setattr(connections, "read_filters", lambda: [read_iptables(FIREWALL, "iptables-nft", "filter", 4)])
-    monkeypatch.setattr(FlowTable, "answered", lambda _table: flows)
+    monkeypatch.setattr(connections, "answered_flows", lambda: flows)
     messages = list(connections.find(survey))
     assert len(messages) == is_checked
     for message in messages:

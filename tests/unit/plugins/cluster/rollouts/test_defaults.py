@@ -62,6 +62,13 @@ def test_watches_beyond_the_limit_of_a_single_process_are_named(check):
     assert check(single_process=False, secret_watches=SHARED_WATCHES) == ""
 
 
+def test_a_long_report_is_not_cut_by_the_earlier_release(check, monkeypatch):
+    monkeypatch.setattr(conflicts, "CHECKS", [lambda _survey: ["x" * 500] * 7])
+    error = check()
+    assert error.splitlines() == [conflicts.HEADING, *["- " + "x" * 500] * 3, "- 4 more, which the next attempt names"]
+    assert len(error) <= 2000
+
+
 def test_a_change_of_plugins_is_not_checked(check, tmp_path):
     assert check(str(tmp_path / "result"), auto_runtime=True) == ""
 

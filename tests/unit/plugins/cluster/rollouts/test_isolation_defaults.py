@@ -6,11 +6,20 @@ import pytest
 
 from windlass.apimachinery.names import HOST_ADDRESS
 from windlass_cluster.rollouts.upgrade.defaults import conflicts, ingress_backends, isolation, user_levels
-from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE, Survey
+from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE, Survey, how_to_accept
 from windlass_kinds.rules.ingress_hosts import NGINX
 from windlass_kinds.rules.isolation import CREATED_FOR, HAS_USERS, ISOLATION_POLICY, OWN_PODS_ONLY
+from windlass_network.nftables.flows import Flow
+from windlass_network.services.frontends import Endpoint
 
 OF_ANN = {CREATED_FOR: "ann"}
+
+
+@pytest.fixture(autouse=True)
+def flows(monkeypatch):
+    tracked = []
+    monkeypatch.setattr(isolation, "answered_flows", lambda: tracked)
+    return tracked
 
 
 def named(key, labels=None, annotations=None, **fields):
@@ -61,7 +70,22 @@ def check(module=isolation, *, joined=False, **objects):
     ],
 )
 def test_a_running_client_in_another_namespace_is_named(client, is_named):
-    assert ["pod shop/web names one of its servers" in message for message in check(pods=[client])] == [True] * is_named
+    assert ["pod shop/web uses one of its servers" in message for message in check(pods=[client])] == [True] * is_named
+
+
+@pytest.mark.parametrize(
+    ("sender", "receiver", "is_named"),
+    [("10.244.0.9", "10.244.0.5", True), ("10.244.0.5", "10.244.0.9", False), ("10.244.0.8", "10.244.0.5", False)],
+)
+def test_a_connected_client_is_named_although_its_configuration_has_no_address(flows, sender, receiver, is_named):
+    flows.append(Flow(6, Endpoint(sender, 40000), Endpoint("10.96.0.5", 80), Endpoint(receiver, 8080)))
+    assert ["pod shop/web uses" in message for message in check(pods=[pod("shop/web")])] == [True] * is_named
+
+
+def test_one_command_accepts_the_change_for_all_named_objects():
+    assert how_to_accept("pod", named("a/x"), named("b/y"), named("a/z")) == (
+        f"`kubectl annotate -n a pod x z {ACCEPTED}={RELEASE} && kubectl annotate -n b pod y {ACCEPTED}={RELEASE}`"
+    )
 
 
 def test_each_remedy_ends_the_conflict():

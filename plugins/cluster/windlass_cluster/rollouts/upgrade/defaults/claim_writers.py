@@ -42,8 +42,8 @@ def find(survey: Survey) -> Iterator[str]:
 def _message(claims: Sequence[Obj], writer: str, accounts: str, permission: str) -> str:
     return (
         f"{name_objects('resourceclaim', claims)}: {writer} could no longer write the status. Give the verb "
-        f"{permission} to its ServiceAccount, which is among {accounts}, or accept this for each claim with "
-        f"{how_to_accept('resourceclaim', claims[0])}"
+        f"{permission} to its ServiceAccount, which is among {accounts}, or accept this with "
+        f"{how_to_accept('resourceclaim', *claims)}"
     )
 
 

@@ -1,6 +1,6 @@
 """Runs the checks of new defaults on one machine."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 
 from packaging.version import Version
@@ -38,10 +38,14 @@ CHECKS: list[Callable[[Survey], Iterator[str]]] = [
     source_ranges.find,
     user_levels.find,
 ]
+HEADING = f"the defaults of {RELEASE} would stop running work, so nothing was changed:"
+"""The earlier release prints it as the cause of a failed `plugins check`."""
+MAX_CHARACTERS = 1800
+"""Of the messages together. The earlier release shows only the last 2,000 characters of the whole report."""
 
 
 def find_conflicts(data_dir: DataDir) -> Iterator[str]:
-    """Yield each thing that would stop working, with its remedy. Blocks. Raises WindlassError."""
+    """Yield a heading, and each thing that would stop working with its remedy. Blocks. Raises WindlassError."""
     cluster = Cluster.load(data_dir)
     if cluster is None:
         return
@@ -49,8 +53,20 @@ def find_conflicts(data_dir: DataDir) -> Iterator[str]:
         if _has_defaults(api):
             return
         survey = Survey(cluster, data_dir, api)
-        for check in CHECKS:
-            yield from check(survey)
+        found = [message for check in CHECKS for message in check(survey)]
+    if found:
+        yield from _report(found)
+
+
+def _report(messages: Sequence[str]) -> Iterator[str]:
+    yield HEADING
+    length = 0
+    for number, message in enumerate(messages):
+        length += len(message)
+        if number and length > MAX_CHARACTERS:
+            yield f"- {len(messages) - number} more, which the next attempt names"
+            return
+        yield f"- {message}"
 
 
 def _has_defaults(api: Api) -> bool:

@@ -8,7 +8,7 @@ import re
 import socket
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from itertools import islice
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.apimachinery.types import Obj
 from windlass.errors import NetworkDriverError
+from windlass_cluster.rollouts.upgrade.defaults.flows import answered_flows
 from windlass_cluster.rollouts.upgrade.defaults.survey import (
     MAX_NAMED,
     Survey,
@@ -73,11 +74,7 @@ def find(survey: Survey) -> Iterator[str]:
         machine = _describe(survey, bridge[1])
     except NetworkDriverError:
         return  # without privileges or nftables, the node has none of these rules
-    from windlass_network.nftables.flows import FlowTable  # noqa: PLC0415 - pyroute2 is large
-
-    with closing(FlowTable()) as table:
-        flows = [flow for flow in table.answered() if flow.protocol in _PROTOCOLS]
-    yield from find_in(flows, machine)
+    yield from find_in([flow for flow in answered_flows() if flow.protocol in _PROTOCOLS], machine)
 
 
 def find_in(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
@@ -102,7 +99,7 @@ def _to_host(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
             clients[denial][pod["metadata"]["uid"]] = pod
     for denial, by_uid in sorted(clients.items()):
         pods = list(by_uid.values())
-        yield f"{name_objects('pod', pods)}: {denial} To accept this instead, run {how_to_accept('pod', pods[0])}"
+        yield f"{name_objects('pod', pods)}: {denial} To accept this instead, run {how_to_accept('pod', *pods)}"
 
 
 def _through_tunnel(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
@@ -152,7 +149,7 @@ def _to_metadata(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
         yield (
             f"{name_objects('pod', pods)}: the cloud's metadata service would be blocked. Run "
             f"{_annotation(host_access.METADATA_NAMESPACES, namespaces)}. To accept this instead, run "
-            f"{how_to_accept('pod', pods[0])}"
+            f"{how_to_accept('pod', *pods)}"
         )
 
 

@@ -1,16 +1,19 @@
 """Checks the connections that the isolation of users' namespaces would stop.
 
-A client is known by its configuration: a running pod whose specification or ConfigMaps name a server's address.
+A client is a running pod whose specification or ConfigMaps name a server's address, or whose connection to a server
+this machine tracks.
 """
 
 import json
 import re
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
 
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apimachinery.selectors import from_labels
 from windlass.apimachinery.types import Obj
+from windlass_cluster.rollouts.upgrade.defaults.flows import answered_flows
 from windlass_cluster.rollouts.upgrade.defaults.survey import Survey, how_to_accept, is_accepted, name_objects
 from windlass_kinds.rules.isolation import (
     CREATED_FOR,
@@ -32,13 +35,16 @@ def find(survey: Survey) -> Iterator[str]:
     if survey.cluster.joined:
         return
     of_users = namespaces_of_users(survey)
+    senders: dict[str, set[str]] = defaultdict(set)
+    for flow in answered_flows() if of_users else ():
+        senders[flow.receiver.address].add(flow.sender.address)
     for name, namespace in of_users.items():
         policies = [policy for policy in survey.everything(POLICIES) if _namespace(policy) == name]
         earlier = next((policy for policy in policies if policy["metadata"]["name"] == ISOLATION_POLICY), None)
         if earlier is not None and isolation_of(earlier):
             yield from _lost_neighbours(survey, name, [policy for policy in policies if policy is not earlier])
         elif earlier is None and HAS_USERS not in labels_of(namespace) and not is_accepted(namespace):
-            yield from _lost_clients(survey, namespace, policies, set(of_users))
+            yield from _lost_clients(survey, namespace, policies, set(of_users), senders)
 
 
 def namespaces_of_users(survey: Survey) -> dict[str, Obj]:
@@ -62,7 +68,14 @@ def _running(survey: Survey) -> list[Obj]:
     return [pod for pod in pods if pod["status"].get("phase") == "Running" and not pod["spec"].get("hostNetwork")]
 
 
-def _lost_clients(survey: Survey, namespace: Obj, policies: list[Obj], of_users: set[str]) -> Iterator[str]:
+def _addresses(*pods: Obj) -> list[str]:
+    return [entry["ip"] for pod in pods for entry in pod["status"].get("podIPs") or ()]
+
+
+def _lost_clients(
+    survey: Survey, namespace: Obj, policies: list[Obj], of_users: set[str], senders: Mapping[str, set[str]]
+) -> Iterator[str]:
+    """`senders` has the addresses that have connected to each address."""
     name = namespace["metadata"]["name"]
     servers = [pod for pod in _running(survey) if _namespace(pod) == name and not has_own_policy(pod, policies)]
     if not servers:
@@ -74,10 +87,15 @@ def _lost_clients(survey: Survey, namespace: Obj, policies: list[Obj], of_users:
     else:
         shut_out = [pod for pod in others if _namespace(pod) in of_users]
     address = _address_pattern(survey, name, servers)
-    clients = [pod for pod in shut_out if address.search(_configuration(survey, pod))]
+    connected = {sender for server in _addresses(*servers) for sender in senders.get(server, ())}
+    clients = [
+        pod
+        for pod in shut_out
+        if connected.intersection(_addresses(pod)) or address.search(_configuration(survey, pod))
+    ]
     if clients:
         yield (
-            f"namespace {name} of a user would be isolated, but {name_objects('pod', clients)} names one of its "
+            f"namespace {name} of a user would be isolated, but {name_objects('pod', clients)} uses one of its "
             f"servers. Admit the clients with a NetworkPolicy there, leave the namespace open with `kubectl label "
             f"namespace {name} {HAS_USERS}=true`, or accept that with {how_to_accept('namespace', namespace)}"
         )
@@ -85,7 +103,7 @@ def _lost_clients(survey: Survey, namespace: Obj, policies: list[Obj], of_users:
 
 def _address_pattern(survey: Survey, namespace: str, servers: list[Obj]) -> re.Pattern[str]:
     """Return a pattern for the names and addresses at which other namespaces reach some pods."""
-    addresses = [entry["ip"] for pod in servers for entry in pod["status"].get("podIPs") or ()]
+    addresses = _addresses(*servers)
     for service in survey.everything("/api/v1/services"):
         selector = service["spec"].get("selector") if _namespace(service) == namespace else None
         if selector and any(from_labels(selector).matches(labels_of(pod)) for pod in servers):

@@ -39,7 +39,7 @@ def find(survey: Survey) -> Iterator[str]:
         yield (
             f"the firewall of node {survey.cluster.node_name} would close port {port} of {name_objects(kind, objects)} "
             f"to {others}. Keep it open with {quote_commands(loss.commands)} there, or accept this with "
-            f"{how_to_accept(kind, objects[0])}"
+            f"{how_to_accept(kind, *objects)}"
         )
 
 

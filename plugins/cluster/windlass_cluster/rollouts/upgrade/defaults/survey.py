@@ -47,8 +47,13 @@ def name_objects(kind: str, objects: Sequence[Obj]) -> str:
     return f"{named} and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else named
 
 
-def how_to_accept(kind: str, obj: Obj) -> str:
-    """Return the command with which the administrator accepts the change for an object."""
-    metadata = obj["metadata"]
-    namespace = f" -n {metadata['namespace']}" if metadata.get("namespace") else ""
-    return f"`kubectl annotate{namespace} {kind} {metadata['name']} {ACCEPTED}={RELEASE}`"
+def how_to_accept(kind: str, *objects: Obj) -> str:
+    """Return the command with which the administrator accepts the change for the objects that `name_objects` names."""
+    by_namespace: dict[str, list[str]] = {}
+    for obj in objects[:MAX_NAMED]:
+        by_namespace.setdefault(obj["metadata"].get("namespace", ""), []).append(obj["metadata"]["name"])
+    commands = []
+    for namespace, names in by_namespace.items():
+        option = f" -n {namespace}" if namespace else ""
+        commands.append(f"kubectl annotate{option} {kind} {' '.join(names)} {ACCEPTED}={RELEASE}")
+    return f"`{' && '.join(commands)}`"

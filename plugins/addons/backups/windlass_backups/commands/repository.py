@@ -90,7 +90,7 @@ async def add(  # noqa: PLR0913 - one per option
     if not chosen:
         click.echo("It has no schedule, so claims are backed up only by `windlass volumes backup`.", err=True)
     elif not schedule:
-        click.echo(f"Claims are backed up {chosen}. For a first backup now, run `windlass volumes backup`.", err=True)
+        click.echo(f"Claims are backed up {chosen}. To back one up now, run `windlass volumes backup CLAIM`.", err=True)
 
 
 async def _create(client: Client, name: str, spec: Obj, credentials: Mapping[str, str]) -> Obj:

@@ -27,7 +27,6 @@ class Edition(IntEnum):
 
 
 LATEST_EDITION = max(Edition)
-NOT_YET = "has no effect yet, so that the upgrade replaces no container; apply with the option `retranslate=SERVICE`"
 
 
 class TranslationError(WindlassError):

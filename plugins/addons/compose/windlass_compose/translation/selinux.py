@@ -3,9 +3,10 @@
 from windlass import Obj
 from windlass_compose.markers import SELINUX_RELABEL
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.inputs import NOT_YET, Edition
+from windlass_compose.translation.inputs import Edition
 
 MODES = {"z": "shared", "Z": "private"}
+NOT_YET = "has no effect yet, so that the upgrade replaces no container; apply with the option `retranslate=SERVICE`"
 UNCONFINED_TYPE = "spc_t"
 """The type of a container without a label. Kubernetes has no other way to disable labelling."""
 BASELINE_TYPES = ("container_t", "container_init_t", "container_kvm_t", "container_engine_t")

@@ -16,7 +16,8 @@ def closed_ports(obj: Obj, cluster: ClusterReader) -> Iterator[Problem]:
     for closure in cluster.firewalls.closures(obj) if cluster.firewalls else ():
         cause = f"{closure.cause[0].upper()}{closure.cause[1:]}."
         details = {"port": closure.port, "command": " && ".join(closure.commands)}
-        yield Problem(REASON, cause, f"To open it, {closure.remedy}.", severity="warning", details=details)
+        fix = f"To open it, {closure.remedy}. If no other machine needs it, do not publish it, or only on 127.0.0.1."
+        yield Problem(REASON, cause, fix, severity="warning", details=details)
 
 
 def _holds_ports(pod: Obj) -> bool:

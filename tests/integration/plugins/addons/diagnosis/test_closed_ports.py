@@ -10,6 +10,7 @@ from windlass.apis.resources import NODES
 
 pytestmark = pytest.mark.windlass(virtual_clock=True)
 CLOSED = "is closed to other machines by the firewall of node node1"
+UNPUBLISH = "If no other machine needs it, do not publish it, or only on 127.0.0.1."
 
 
 def set_firewall(case, *rules):
@@ -40,7 +41,7 @@ def test_a_host_port_is_reported_until_it_is_allowed(case, tmp_path):
     assert windlass(case, "why", "web").splitlines()[:3] == [
         "warning: deployment/web",
         f"  cause: Port 8080/tcp {CLOSED}.",
-        f"  fix:   To open it, run `{OPEN_8080}` as root on node node1.",
+        f"  fix:   To open it, run `{OPEN_8080}` as root on node node1. {UNPUBLISH}",
     ]
     set_firewall(case, "-p tcp -m tcp --dport 8080 -j ACCEPT")
     assert "firewall" not in windlass(case, "apply", "-f", str(file)) + windlass(case, "why")
@@ -94,7 +95,7 @@ def test_a_compose_service_keeps_the_command_and_a_loopback_port_is_not_reported
     (problem,) = (one for one in case.diagnose()["problems"] if one["reason"] == "ClosedByFirewall")
     assert (problem["title"], problem["fix"]) == (
         "service web",
-        f"To open it, run `{OPEN_8080}` as root on node node1.",
+        f"To open it, run `{OPEN_8080}` as root on node node1. {UNPUBLISH}",
     )
 
 

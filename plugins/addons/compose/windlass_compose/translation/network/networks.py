@@ -12,7 +12,7 @@ from windlass import Obj
 from windlass_compose.markers import ADDS_LABELS, LOOPBACK_ONLY, NETWORK_PREFIX
 from windlass_compose.names import namespace_of, object_name
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.inputs import NOT_YET, Edition
+from windlass_compose.translation.inputs import Edition
 from windlass_compose.translation.network.ports import Port, add_ingress, publish
 
 CLUSTER_DNS = {
@@ -84,7 +84,8 @@ def add_networks(draft: Draft) -> None:
     if mode == "none" and draft.edition >= Edition.V0_7:
         draft.annotations[LOOPBACK_ONLY] = "true"  # the policy below stays, for nodes that do not know this
     elif mode == "none":
-        draft.warn("network_mode", f"its traffic is blocked, but the removal of `eth0` {NOT_YET}")
+        remedy = f"windlass compose up -d --force-recreate {draft.name}"
+        draft.warn("network_mode", f"the container keeps an `eth0` that reaches nothing, until you run `{remedy}`")
     networks = networks_of(draft)
     is_internal = bool(mode or networks) and all(network.is_internal for network in networks)
     if is_internal and draft.source.get("ports"):

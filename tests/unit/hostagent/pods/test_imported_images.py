@@ -13,6 +13,7 @@ from windlass.plugin.interfaces.runtime import Image
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.imported_images import FILE, ImportedImages, ImportParts
 from windlass_hostagent.pods.providers import ImageProviders
+from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.steps.images import ensure_image
 
 NAME = "app:latest"
@@ -56,7 +57,6 @@ class Site:
         raise RuntimeDriverError(self.pull_error, reason="ErrImagePull")
 
     status = image_status
-    records = None
 
 
 @pytest.fixture
@@ -69,6 +69,7 @@ def context(site, tmp_path):
     context = Node(data_dir=tmp_path).context
     providers = ImageProviders([Extension("site", site, Boundary("site", is_built_in=True))])
     context.runtime = context.images = site
+    site.records = PullRecords(site, tmp_path)
     context.imported_images = ImportedImages(ImportParts(site, site, providers, None, context.clock), tmp_path)
     return context
 

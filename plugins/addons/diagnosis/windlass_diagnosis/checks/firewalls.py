@@ -11,9 +11,9 @@ REASON = "ClosedByFirewall"
 
 def closed_ports(obj: Obj, cluster: ClusterReader) -> Iterator[Problem]:
     """Yield the closed ports of a Service, or of a pod that has a node."""
-    if obj["kind"] == "Pod" and not _holds_ports(obj):
+    if cluster.firewalls is None or (obj["kind"] == "Pod" and not _holds_ports(obj)):
         return
-    for closure in cluster.firewalls.closures(obj) if cluster.firewalls else ():
+    for closure in cluster.firewalls.closures(obj):
         cause = f"{closure.cause[0].upper()}{closure.cause[1:]}."
         details = {"port": closure.port, "command": " && ".join(closure.commands)}
         fix = f"To open it, {closure.remedy}. If no other machine needs it, do not publish it, or only on 127.0.0.1."

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from windlass.apis.resources import CONFIGMAPS, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
+from windlass.apis.resources import CONFIGMAPS, NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
 from windlass.errors import BackupError
 from windlass.store.backup import encryption
 from windlass.store.backup.format import BackupWriter
@@ -34,6 +34,7 @@ def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, tmp_path, stand
     BackupWriter(file, "2026-01-01T00:00:00Z").end(1)
     objects = Objects(io.BytesIO(file.getvalue()))
     objects.put(REPOSITORIES, {"metadata": {"name": "main"}, "spec": {"secretName": "main"}})
+    objects.put(NAMESPACES, {"metadata": {"name": "kube-system", "uid": "1"}})
     files = {HOME_FILE: b"elsewhere", "inherited.json": b'{"windlass-network-acme": {}}'}
     writer = Writer("uid").successor(standby)
 

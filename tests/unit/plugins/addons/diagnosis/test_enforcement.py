@@ -14,7 +14,7 @@ async def test_it_is_a_note_which_fails_nothing():
     }
     event = {"reason": "NotEnforced", "message": "The runtime toy does not enforce: seccompProfile"}
     warnings = AsyncMock(side_effect=lambda _pod, reason: [event] if reason == event["reason"] else [])
-    cluster = Mock(warnings=warnings, optional=nullcontext, explained=set())
+    cluster = Mock(firewalls=None, warnings=warnings, optional=nullcontext, explained=set())
     [note] = [problem async for problem in examine(pod, cluster)]
     assert (note.reason, note.severity) == ("NotEnforced", "note")
     assert "seccompProfile" in note.evidence[0]

@@ -23,5 +23,7 @@ from windlass_diagnosis.checks.services import examine
 @pytest.mark.parametrize(("seconds", "reasons"), [(10, ["HostPortNotServed"]), (1000, [])])
 async def test_a_recent_conflict_is_reported(service, seconds, reasons):
     event = {"reason": "PortInUse", "message": "tcp port 80 is not served", "lastTimestamp": "2026-01-01T00:00:00Z"}
-    cluster = Mock(warnings=AsyncMock(return_value=[event]), seconds_since=lambda _: seconds, age=lambda _: 0)
+    cluster = Mock(
+        firewalls=None, warnings=AsyncMock(return_value=[event]), seconds_since=lambda _: seconds, age=lambda _: 0
+    )
     assert [problem.reason async for problem in examine(service, cluster)] == reasons

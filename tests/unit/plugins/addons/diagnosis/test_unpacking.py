@@ -18,5 +18,5 @@ async def test_a_conflict_is_reported_for_a_ready_pod(events, reasons):
         "status": {"conditions": [{"type": "Ready", "status": "True"}]},
     }
     warnings = AsyncMock(side_effect=lambda _pod, reason: [event for event in events if event["reason"] == reason])
-    cluster = Mock(warnings=warnings, optional=nullcontext, may_glance=False)
+    cluster = Mock(firewalls=None, warnings=warnings, optional=nullcontext, may_glance=False)
     assert [problem.reason async for problem in examine(pod, cluster)] == reasons

@@ -18,6 +18,8 @@ from windlass_diagnosis import Wording
 TERMS: Mapping[str, str | None] = {
     "pod": "container",
     "pods": "containers",
+    "Pod Security": "Pod Security",
+    "pod or container": "container",
     "the pod itself": "its own container",
     "in the same pod": "in the same network stack",
     "Service": "service",
@@ -98,6 +100,10 @@ FIXES = {
     "SelectsNothing": "The service no longer publishes this. Apply the project with `--prune` to remove it.",
     "QuotaRequiresResources": "Set `deploy.resources.limits` and `deploy.resources.reservations` for the service.",
     "PodsRejected": "Change the service as the message requires.",
+    "PodSecurityViolation": (
+        "Change what the message names. The level `restricted` needs a numeric `user` other than 0, `cap_drop: [ALL]` "
+        "and `security_opt: [no-new-privileges]`. An administrator can give the namespace another level."
+    ),
     "RolloutStuck": "Fix what keeps the new container from becoming healthy, or apply the previous file.",
     "MissingCertificate": "Check that the host name in `x-windlass.host` leads to the cluster, and read the event.",
 }

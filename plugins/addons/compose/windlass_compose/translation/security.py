@@ -6,6 +6,7 @@ import re
 from windlass import Obj
 from windlass_compose.markers import HOST_DEVICES, NAMESPACED_SYSCTLS, USERS
 from windlass_compose.translation.drafts import SHARING, Draft
+from windlass_compose.translation.inputs import Edition
 from windlass_compose.translation.selinux import add_label_option
 from windlass_kinds.objects.pods import validate_user
 
@@ -34,6 +35,9 @@ def add_security(draft: Draft) -> None:
             context.setdefault("capabilities", {})[field] = [name.upper().removeprefix("CAP_") for name in names]
     for option in source.get("security_opt") or ():
         _add_option(draft, context, option)
+    is_hardened = context.get("runAsUser") and context.get("allowPrivilegeEscalation") is False
+    if is_hardened and draft.edition >= Edition.V0_7:
+        context["runAsNonRoot"] = True  # the level `restricted` requires it, and Compose has no key for it
     _add_groups(draft)
     _add_sysctls(draft)
     _share_namespaces(draft)

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.compose import model_of, of_kind, translated
 from windlass import WindlassError
+from windlass_admission.pod_security.standards import violations
 from windlass_compose.translation import TranslationError, translate
 from windlass_hostagent.pods.config.env import expand
 from windlass_kinds.objects.access import service_name_for
@@ -19,6 +20,14 @@ def web(directory=None, **keys):
     deployment = of_kind(translation, "Deployment")["web"]
     pod = deployment["spec"]["template"]["spec"]
     return translation, deployment, pod, pod["containers"][0]
+
+
+@pytest.mark.parametrize(("user", "is_admitted"), [("1000", True), ("1000:1000", True), ("0", False), ("app", False)])
+def test_a_hardened_service_meets_the_level_restricted(user, is_admitted):
+    hardened = {"user": user, "cap_drop": ["ALL"], "security_opt": ["no-new-privileges"]}
+    _, _, pod, container = web(**hardened, volumes=["data:/data"], ports=["8080:80"], tmpfs=["/tmp"])
+    assert (not violations(pod, {}, "restricted")) == is_admitted
+    assert container["securityContext"].get("runAsNonRoot", False) == is_admitted
 
 
 def test_names_that_differ_only_in_punctuation_or_case_stay_distinct():

@@ -19,7 +19,8 @@ MAX_DEPTH = 200
 MAX_TEXT_BYTES = 32 << 20
 """The limit of an ignore file, a pyproject.toml or a lock file."""
 CREDENTIALS = r"\.env(rc|[._~-].*)?|.*\.env|[._]netrc|\.pypirc|pip\.(conf|ini)|(uv|pdm|poetry)\.toml|\.git-credentials"
-NEVER = re.compile(rf"{CREDENTIALS}|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
+KEYS = r"\.(ssh|aws|kube)|.*\.kubeconfig|id_(rsa|dsa|ecdsa|ed25519)(_sk)?"
+NEVER = re.compile(rf"{CREDENTIALS}|{KEYS}|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
 ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta")
 UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 

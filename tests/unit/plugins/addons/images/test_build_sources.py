@@ -21,7 +21,8 @@ def selected(root, warnings=None):
 def test_secrets_repositories_and_environments_are_left_out_whatever_the_ignore_files_say(tmp_path):
     hidden = [".env", ".env.local", "deploy/prod.env", "a/.ENV", ".envrc", ".git/config", "vendored/.git", ".venv/x"]
     hidden += ["py/pyvenv.cfg", "py/lib/a.py", "conda/conda-meta/history", "a/__pycache__/a.pyc"]
-    kept = ["env.py", "venv/__init__.py", ".environment"]
+    hidden += [".ssh/config", "deploy/id_ed25519", "ann.kubeconfig", ".kube/config", ".aws/credentials"]
+    kept = ["env.py", "venv/__init__.py", ".environment", "deploy/id_ed25519.pub", "kubeconfig.py"]
     write_files(tmp_path, dict.fromkeys(hidden + kept, "") | {".gitignore": "!*", ".dockerignore": "!**"})
     os.mkfifo(tmp_path / "pipe")
     assert selected(tmp_path) == set(kept)

@@ -6,7 +6,7 @@ from windlass_kinds.objects.access import DnsPeer
 POLICIES = "networkpolicies.networking.k8s.io"
 BLOCKED = (
     "spec.egress: no rule allows cluster DNS, so the pods cannot resolve names. "
-    "To allow it, add a rule for port 53, with both UDP and TCP"
+    "To allow it, add a rule for port 53, with both UDP and TCP, to the pods `k8s-app: kube-dns` of kube-system"
 )
 
 

@@ -14,6 +14,7 @@ from windlass_kinds.objects.egress import EgressLimit, closes_node
 
 PEERS = {"ingress": "from", "egress": "to"}
 DNS_PORT = 53
+DNS_RULE = "an `egress` rule for port 53, with both UDP and TCP, to the pods `k8s-app: kube-dns` of kube-system"
 LIFT_LIMIT = "To allow it, repeat the drill's `windlass volumes restore-cluster` with `--allow-egress`."
 
 

@@ -139,7 +139,8 @@ def _failure(server: str, path: str, code: int, response: bytes, fix: str = "") 
         reason = response.decode()
         is_lasting = reason == OTHER_CA or "CERTIFICATE_VERIFY_FAILED" in reason
         is_early = "not yet valid" in reason  # a machine without a battery has not set its clock yet
-        return (JoinError if is_lasting and not is_early else NotYetError)(f"{server}{path}: {reason}")
+        hint = "; check that the control plane's firewall allows that port" if "timed out" in reason else ""
+        return (JoinError if is_lasting and not is_early else NotYetError)(f"{server}{path}: {reason}{hint}")
     message = error_message(code, response)
     is_unpublished = path == INFO_PATH and code in (401, 403, 404)  # the cluster has no token yet
     is_passing = code in BUSY_CODES or is_unpublished or OF_OTHER_NODE in message or CHANGED_MEANWHILE in message

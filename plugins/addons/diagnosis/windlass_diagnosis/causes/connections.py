@@ -226,8 +226,7 @@ async def _dns_blocked(settings: Settings) -> Cause | None:
     names = await policies.blocking_dns(settings.pod, settings.cluster)
     if not names:
         return None
-    fix = "Add an `egress` rule for port 53, with both UDP and TCP."
-    return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", fix)
+    return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", f"Add {policies.DNS_RULE}.")
 
 
 async def _limited(address: Address, error: Error, settings: Settings) -> Cause | None:

@@ -33,7 +33,7 @@ async def examine_pod(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Problem
     names = await policies.blocking_dns(pod, cluster)
     if names:
         cause = f"NetworkPolicy {listed(names)} blocks its DNS queries."
-        fix = "If it needs to resolve names, add an `egress` rule for port 53, with both UDP and TCP."
+        fix = f"If it needs to resolve names, add {policies.DNS_RULE}."
         yield Problem("DnsBlocked", cause, fix, [f"pod {pod['metadata']['name']}"], severity="note")
 
 

@@ -20,7 +20,7 @@ pytest.register_assert_rewrite("tests.support")
 
 from tests import levels  # noqa: E402 - after tests.support is registered
 from tests.support.machine_state import neutral_settings  # noqa: E402
-from tests.support.needs import KERNEL, NEEDS, lacks_for, lacks_pidfd, lacks_private_network, unavailable  # noqa: E402
+from tests.support.needs import KERNEL, NEEDS, lacks_for, lacks_private_network, unavailable  # noqa: E402
 from tests.support.preloading import fork_server  # noqa: E402
 from tests.support.sizes import examples  # noqa: E402
 
@@ -214,16 +214,6 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         is_missing, reason = mark.args
         if is_missing:
             unavailable(reason)
-
-
-@pytest.fixture(scope="session", autouse=True)
-def supervised_processes() -> Iterator[None]:
-    """With a Python that cannot run a cluster, skip each test at the point where Windlass would reject it."""
-    with pytest.MonkeyPatch.context() as patch:
-        if reason := lacks_pidfd():
-            for module in ("windlass.cli.local.processes.table", "windlass_cluster.commands.up"):
-                patch.setattr(f"{module}.check_python", lambda: unavailable(f"pidfd: {reason}"))
-        yield
 
 
 @pytest.fixture(scope="session", autouse=True)

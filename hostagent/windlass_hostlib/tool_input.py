@@ -5,6 +5,8 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from windlass.plugin.hostfs.descriptors import memfd_create
+
 
 @contextmanager
 def whole_input(text: str) -> Iterator[int]:
@@ -15,7 +17,7 @@ def whole_input(text: str) -> Iterator[int]:
     if not text:
         yield subprocess.DEVNULL
         return
-    with os.fdopen(os.memfd_create("input"), "w+b") as file:
+    with os.fdopen(memfd_create("input"), "w+b") as file:
         file.write(text.encode(errors="replace"))
         file.flush()
         file.seek(0)

@@ -29,7 +29,6 @@ def windlass(tmp_path):
     assert not (tmp_path / "data").exists()
 
 
-@pytest.mark.pidfd
 def test_real_processes_respond_and_the_lacks_are_named(windlass):
     started = windlass("up", "--allow-unisolated", "--port", str(free_port()))
     assert "pods are plain processes" in started

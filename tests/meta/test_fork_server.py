@@ -12,7 +12,6 @@ from tests.support.needs import not_applicable_if
 
 pytestmark = [
     pytest.mark.long,
-    pytest.mark.pidfd,
     not_applicable_if(os.environ.get("WINDLASS_FORK_SERVER") == "0", "the fork server is turned off"),
 ]
 PLUGIN = """

@@ -208,13 +208,8 @@ def _lacks_nfs() -> str:
     return lacks_root() or ("" if {"nfs", "nfsd"} <= set(known) else "the kernel has no NFS client and server")
 
 
-def lacks_pidfd() -> str:
-    return "" if hasattr(os, "pidfd_open") else "this Python was built without os.pidfd_open, as conda's is"
-
-
 KERNEL: dict[str, Callable[[], str]] = {
     "loop": _lacks_loop,
     "nfs": _lacks_nfs,
-    "pidfd": lacks_pidfd,
 }
 """What no package brings to a machine, by marker."""

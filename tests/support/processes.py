@@ -6,12 +6,13 @@ import signal
 from contextlib import suppress
 
 from tests.support.waiting import TIMEOUT_SECONDS
+from windlass.plugin.hostfs.descriptors import pidfd_open
 
 
 def has_exited(pid, timeout=0):
     """Return whether every thread has exited. /proc shows a zombie earlier, while its ports and locks are still held."""
     try:
-        process = os.pidfd_open(pid)
+        process = pidfd_open(pid)
     except ProcessLookupError:
         return True
     try:

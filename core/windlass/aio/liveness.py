@@ -13,6 +13,7 @@ from functools import cache
 from pathlib import Path
 
 from windlass.parts import PARTS, current_part
+from windlass.plugin.hostfs.descriptors import memfd_create
 
 FILE_NAME = "windlass-heartbeat"
 BEAT_SECONDS = 2.0
@@ -28,7 +29,7 @@ DUMP_SECONDS = 0.2
 @cache
 def _descriptor() -> int:
     faulthandler.register(DUMP_SIGNAL, file=2)
-    return os.memfd_create(FILE_NAME)
+    return memfd_create(FILE_NAME)
 
 
 def beat() -> None:

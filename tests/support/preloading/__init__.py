@@ -24,7 +24,7 @@ SITE = Path(__file__).with_name("site")
 @contextmanager
 def fork_server(environment):
     """Run a server for commands with about this environment, and yield the variables that send them there."""
-    if sys.platform != "linux" or not hasattr(os, "pidfd_open") or os.environ.get("WINDLASS_FORK_SERVER") == "0":
+    if sys.platform != "linux" or os.environ.get("WINDLASS_FORK_SERVER") == "0":
         yield {}
         return
     with tempfile.TemporaryDirectory(prefix="windlass-forks-") as directory:

@@ -23,6 +23,8 @@ from pathlib import Path
 
 from sitecustomize import ACCEPTED, FORWARDED_SIGNALS, NAMESPACES, STREAMS, fixed_state
 
+from windlass.plugin.hostfs.descriptors import pidfd_open
+
 MAX_REQUEST_BYTES = 1 << 18
 PACKAGES = ("windlass.cli", "windlass.client", "windlass_cli", "windlass_compose", "windlass_diagnosis")
 """Their commands import most of their modules only when they run."""
@@ -103,7 +105,7 @@ def enter(namespaces):
 
 def forward_signals(connection, pid):
     """Return when the command has exited, or has been killed with its caller."""
-    exited = os.pidfd_open(pid)
+    exited = pidfd_open(pid)
     while exited not in select.select([exited, connection], [], [])[0]:
         number = connection.recv(16)
         if not number:

@@ -47,7 +47,6 @@ def test_a_session_is_busy_until_all_of_it_is_stopped():
             os.killpg(leader.pid, signal.SIGKILL)
 
 
-@pytest.mark.pidfd
 def test_a_heartbeat_is_visible_from_outside():
     liveness.beat()
     before = liveness.last_beat(os.getpid())

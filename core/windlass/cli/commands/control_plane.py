@@ -38,7 +38,6 @@ from windlass.cli.local.plugins import load_checked_plugins, warn_about_plugins
 from windlass.cli.local.preflight import AUTO, check_data_dir, check_node_ip, default_node_name
 from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.local.processes.location import check_not_moved_live
-from windlass.cli.local.processes.records import check_python
 from windlass.cli.local.processes.table import ProcessTable
 from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.local.ready import export_line, ready_line, wait_for_apiserver
@@ -101,7 +100,6 @@ def up(context: click.Context, /, data_dir: DataDir, **_options: Any) -> None:
     Running processes are not restarted. A stopped cluster starts with its previous options, unless you override them.
     """
     began = time.monotonic()
-    check_python()
     check_not_moved_live(data_dir)
     known, processes = _open(data_dir)
     cluster = _plan(context, known)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from windlass import RuntimeDriverError
 from windlass.plugin.hostfs import mounts, trees
+from windlass.plugin.hostfs.descriptors import pidfd_open
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerState,
@@ -296,7 +297,7 @@ class ChrootDriver:
         """Emit `stopped` when the keeper exits. A pidfd also works for a keeper that an earlier agent started."""
         started = read(self._containers / container.id / "started.json")
         try:
-            descriptor = os.pidfd_open(started["keeper"])
+            descriptor = pidfd_open(started["keeper"])
         except ProcessLookupError:
             self._emit("stopped", container.sandbox_id, container.id)
             return

@@ -22,7 +22,7 @@ from windlass.cli.local.output import progress
 from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.preflight import AUTO, check_node_ip
 from windlass.cli.local.processes.location import check_not_moved_live
-from windlass.cli.local.processes.records import ZOOKEEPER, check_python
+from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.local.ready import export_line, ready_line
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
@@ -212,7 +212,6 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
     configuration does not load the plugin windlass-hostagent, only the control plane starts, which needs no root.
     """
     prepared = _read_prepared(context.params)
-    check_python()
     check_not_moved_live(data_dir)
     report_outdated_units(data_dir)
     recover_records(data_dir, ProcessTable(data_dir.run, data_dir.logs))

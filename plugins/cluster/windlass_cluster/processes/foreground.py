@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from windlass.aio.liveness import CHECK_SECONDS
 from windlass.cli.local.processes.control import SOCKET, Control
+from windlass.plugin.hostfs.descriptors import pidfd_open
 from windlass.serving import oom
 from windlass_cluster.processes.table import ProcessTable
 
@@ -70,7 +71,7 @@ def _wait(processes: ProcessTable) -> bool:
 
 
 def _wait_for_exit(pid: int, seconds: float) -> None:
-    handle = os.pidfd_open(pid)
+    handle = pidfd_open(pid)
     select.select([handle], [], [], seconds)
     os.close(handle)
     with suppress(ChildProcessError):  # as process 1 of a container, this process inherits orphans

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from windlass.cli.local.processes.records import ProcessRecord
 from windlass.libc import libc
+from windlass.plugin.hostfs.descriptors import pidfd_open
 from windlass.serving.handover import leave_keeper
 
 PIDFD_GETFD = 438
@@ -26,7 +27,7 @@ def hold_sockets(record: ProcessRecord | None, port: int, keeper: Path) -> None:
 
 
 def _copy_sockets(pid: int) -> Iterator[socket.socket]:
-    handle = os.pidfd_open(pid)
+    handle = pidfd_open(pid)
     try:
         for path in Path(f"/proc/{pid}/fd").iterdir():
             descriptor = libc.syscall(PIDFD_GETFD, handle, int(path.name), 0)

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from windlass import Clock
 from windlass.aio import first
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.descriptors import P_PIDFD, pidfd_open
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 
 LOADED = "loaded"
@@ -67,7 +68,7 @@ def _signal(pids: Iterable[int], number: signal.Signals) -> None:
 async def _exit_of(pid: int) -> None:
     """Wait until a process has exited, and reap it if it is a child."""
     try:
-        handle = os.pidfd_open(pid)
+        handle = pidfd_open(pid)
     except ProcessLookupError:
         return
     loop = asyncio.get_running_loop()
@@ -76,7 +77,7 @@ async def _exit_of(pid: int) -> None:
     try:
         await exited.wait()
         with suppress(ChildProcessError):
-            os.waitid(os.P_PIDFD, handle, os.WEXITED)  # noqa: ASYNC222 - it has exited
+            os.waitid(P_PIDFD, handle, os.WEXITED)  # noqa: ASYNC222 - it has exited
     finally:
         loop.remove_reader(handle)
         os.close(handle)

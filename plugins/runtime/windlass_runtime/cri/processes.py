@@ -2,9 +2,9 @@
 
 import asyncio
 import os
-import signal
 from contextlib import suppress
 
+from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
 from windlass.plugin.hostfs.files import read_or_empty
 
 
@@ -31,11 +31,11 @@ def belongs_to(pid: int, container_id: str) -> bool:
 async def wait_exit(pid: int, container_id: str, *, send: int = 0) -> bool:
     """Send a signal, if any, and wait until a container's process has exited. Return False if the pid is not its."""
     with suppress(OSError):
-        process = os.pidfd_open(pid)
+        process = pidfd_open(pid)
         try:
             if belongs_to(pid, container_id):  # after the open, so that the descriptor is of the process checked here
                 if send:
-                    signal.pidfd_send_signal(process, send)
+                    pidfd_send_signal(process, send)
                 await readable(process)
                 return True
         finally:

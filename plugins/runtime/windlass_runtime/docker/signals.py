@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
+
 RUNC = ("runc", "io.containerd.runc.v2")
 """With another runtime, such as gVisor or Kata, the process that Docker reports is not the container's."""
 
@@ -31,13 +33,13 @@ def send_directly(attrs: Mapping[str, Any], name: str) -> bool:
     if number is None or state.get("Paused") or attrs["HostConfig"].get("Runtime") not in RUNC:
         return False
     try:
-        process = os.pidfd_open(state["Pid"])
+        process = pidfd_open(state["Pid"])
     except OSError:
         return False
     try:
         if not is_alive(attrs):  # the descriptor stays with the process checked here
             return False
-        signal.pidfd_send_signal(process, number)
+        pidfd_send_signal(process, number)
     except OSError:
         return False
     finally:

@@ -161,7 +161,7 @@ def _run_hook(hook: Mapping[str, Any], state: Mapping[str, Any]) -> None:
 
 
 def _memory_file(content: bytes) -> BinaryIO:
-    descriptor = os.memfd_create("hook")
+    descriptor = sys_.memfd_create("hook")
     os.pwrite(descriptor, content, 0)
     return os.fdopen(descriptor, "rb", buffering=0)
 
@@ -176,7 +176,7 @@ def _spawn(hook: Mapping[str, Any], stdin: int, output: int) -> int:
 
 
 def _wait_exit(pid: int, timeout_seconds: float) -> bool:
-    descriptor = os.pidfd_open(pid)
+    descriptor = sys_.pidfd_open(pid)
     try:
         return bool(select.select([descriptor], [], [], timeout_seconds)[0])
     finally:

@@ -1,4 +1,4 @@
-"""The few system calls that Python 3.11 does not offer. Standard library only: the shim imports this."""
+"""The few system calls that Python, or some of its builds, lack. Standard library only: the shim imports this."""
 
 import contextlib
 import ctypes
@@ -37,6 +37,7 @@ _AT_EMPTY_PATH = 0x1000
 _AT_RECURSIVE = 0x8000
 _OPEN_TREE_CLONE = 1
 _RESOLVE_IN_ROOT = 0x10
+_MFD_CLOEXEC = 1
 _MOVE_FROM_FD = 0x4
 _MOVE_TO_FD = 0x40
 _MOUNT_ATTR_RDONLY = 1
@@ -66,7 +67,14 @@ _NUMBERS = {
         "sigaction": 134,
     },
 }
-_EVERYWHERE = {"open_tree": 428, "move_mount": 429, "openat2": 437, "mount_setattr": 442}
+_EVERYWHERE = {
+    "pidfd_send_signal": 424,
+    "open_tree": 428,
+    "move_mount": 429,
+    "pidfd_open": 434,
+    "openat2": 437,
+    "mount_setattr": 442,
+}
 _MACHINE = os.uname().machine
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.syscall.restype = ctypes.c_long
@@ -97,6 +105,21 @@ def describing(failure: str) -> Iterator[None]:
 def kernel_version() -> tuple[int, ...]:
     """Return the kernel's major and minor version."""
     return tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+
+
+def pidfd_open(pid: int) -> int:
+    """Return a descriptor of a process. Raises ProcessLookupError and OSError."""
+    return _call("pidfd_open", pid, 0)
+
+
+def pidfd_send_signal(pidfd: int, number: int) -> None:
+    """Signal a process. Raises ProcessLookupError and OSError."""
+    _call("pidfd_send_signal", pidfd, number, None, 0)
+
+
+def memfd_create(name: str) -> int:
+    """Return a descriptor of a new file in memory. Raises OSError."""
+    return _check(_libc.memfd_create(name.encode(), _MFD_CLOEXEC), "memfd_create")
 
 
 def unshare(flags: int) -> None:

@@ -5,6 +5,7 @@ import contextlib
 import os
 from collections.abc import AsyncIterator, Callable
 
+from windlass.plugin.hostfs.descriptors import pidfd_open
 from windlass.plugin.interfaces.runtime import RuntimeEvent
 from windlass_hostlib.workers import DirectoryWatch
 from windlass_runtime.linux import cgroups
@@ -54,7 +55,7 @@ class ProcessWatch:
             return
         event = self._ended.setdefault(key, asyncio.Event())
         try:
-            descriptor = os.pidfd_open(pid)
+            descriptor = pidfd_open(pid)
         except OSError:
             event.set()
             on_end()

@@ -36,7 +36,7 @@ def run_exec(
         report.send(b"Ethe container is not running")
         return
     config = for_user(config, request.get("user", ""))
-    container = os.pidfd_open(pid)
+    container = sys_.pidfd_open(pid)
     own = cgroups.folder(config["cgroup"], cgroups.TRACKING) / f"exec-{os.getpid()}" if config["cgroups"] else None
     if request.get("launch", {}).get("pid_file"):
         child = _spawn_detached(config, request["launch"], streams, own)
@@ -101,7 +101,7 @@ def for_user(config: Config, user: str) -> Config:
 
 def _wait(child: int, report: socket.socket, own: Path | None) -> None:
     """Wait until the command has exited, and signal it when the driver requests that."""
-    ended = os.pidfd_open(child)
+    ended = sys_.pidfd_open(child)
     hung_up = False
     with selectors.DefaultSelector() as selector:
         selector.register(ended, selectors.EVENT_READ)

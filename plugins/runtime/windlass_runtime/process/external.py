@@ -83,7 +83,7 @@ def spawn_detached(launch: Config, config: Config, streams: Sequence[int], prepa
 
 def _streams_beside_terminal() -> list[int]:
     """Return streams for the command alone. Only its errors are kept."""
-    return [os.open(os.devnull, os.O_RDONLY), os.open(os.devnull, os.O_WRONLY), os.memfd_create("stderr")]
+    return [os.open(os.devnull, os.O_RDONLY), os.open(os.devnull, os.O_WRONLY), sys_.memfd_create("stderr")]
 
 
 def _run_to_end(launch: Config, streams: Sequence[int], enter: Callable[[], None]) -> None:
@@ -105,7 +105,7 @@ def _run_to_end(launch: Config, streams: Sequence[int], enter: Callable[[], None
 
 
 def _exits_in_time(pid: int) -> bool:
-    descriptor = os.pidfd_open(pid)
+    descriptor = sys_.pidfd_open(pid)
     try:
         return bool(select.select([descriptor], [], [], START_SECONDS)[0])
     finally:

@@ -19,6 +19,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.linux import waiter
 from windlass_runtime.process import shim
 from windlass_runtime.process.console import send_exit
@@ -45,7 +46,7 @@ class Served:
         self._directory = directory
         self.reported = ""
         with contextlib.ExitStack() as opened:
-            self._waiter = os.pidfd_open(run["shim"])
+            self._waiter = sys_.pidfd_open(run["shim"])
             opened.callback(os.close, self._waiter)
             if start_time(run["shim"]) != run["shim_start"]:
                 raise ProcessLookupError
@@ -72,7 +73,7 @@ class Served:
                         threading.Thread(target=send_exit, args=(clients, code)).start()  # they may be slow
             finally:  # even without a record, or a pod that has filled the disk could not be deleted
                 with contextlib.suppress(ProcessLookupError):
-                    signal.pidfd_send_signal(self._waiter, signal.SIGKILL)
+                    sys_.pidfd_send_signal(self._waiter, signal.SIGKILL)
 
 
 class Monitor:

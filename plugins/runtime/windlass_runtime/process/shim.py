@@ -119,14 +119,14 @@ def _configure_namespaces(config: Config) -> None:
 
 def _join_namespaces(config: Config) -> None:
     """Enter the sandbox's namespaces, and the pid namespace that the container's processes shall be in."""
-    sandbox = os.pidfd_open(config["sandbox_pid"])
+    sandbox = sys_.pidfd_open(config["sandbox_pid"])
     try:
         sys_.enter(sandbox, sys_.CLONE_NEWNET | sys_.CLONE_NEWIPC | sys_.CLONE_NEWUTS)
     finally:
         os.close(sandbox)
     shared = config.get("pid_of") or 0
     if shared:
-        target = os.pidfd_open(shared)
+        target = sys_.pidfd_open(shared)
         sys_.enter(target, sys_.CLONE_NEWPID)
         os.close(target)
     elif not config.get("host_pid"):
@@ -323,7 +323,7 @@ def run_container(
         pipes = [streams.stdout, streams.stderr, status]
         write_json(directory / "run.json", {**started, "pipes": pipes})
         waiter.run(directory.parents[1], directory.name, status=status_writer, held=pipes)  # closes `lock` and `report`
-    pump = Pump(directory, config, streams, ended=os.pidfd_open(child.pid))
+    pump = Pump(directory, config, streams, ended=sys_.pidfd_open(child.pid))
     for connection in clients:
         pump.console.add(connection)
     write_json(directory / "run.json", started)

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from windlass.errors import RuntimeDriverError
+from windlass.plugin.hostfs.descriptors import pidfd_open
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerResources,
@@ -38,7 +39,7 @@ async def test_a_launcher_that_dies_is_started_again(box):
 async def test_a_container_does_not_outlive_its_shim(box):
     container = await box.start()
     run = json.loads((box.root / "containers" / container / "run.json").read_text())
-    process = os.pidfd_open(run["pid"])
+    process = pidfd_open(run["pid"])
     os.kill(run["shim"], signal.SIGKILL)
     await box.end(container)
     status = await box.driver.container_status(container)

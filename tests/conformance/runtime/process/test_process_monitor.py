@@ -11,6 +11,7 @@ import pytest
 
 from tests.support.waiting import eventually
 from windlass.errors import RuntimeDriverError
+from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
 from windlass.plugin.interfaces.runtime import ContainerState
 from windlass_runtime.process.driver import build
 
@@ -53,8 +54,8 @@ async def _close_the_last_driver(box):
 
 async def test_a_monitor_that_dies_is_replaced(box):
     container, pid = await start(box, SCRIPT.replace("first ", ""))
-    monitor = os.pidfd_open(monitor_pid(box))
-    signal.pidfd_send_signal(monitor, signal.SIGKILL)
+    monitor = pidfd_open(monitor_pid(box))
+    pidfd_send_signal(monitor, signal.SIGKILL)
     assert await exited(monitor)
     os.kill(pid, signal.SIGUSR1)
     assert await box.output(container) == "ready\nsecond\n"
@@ -63,9 +64,9 @@ async def test_a_monitor_that_dies_is_replaced(box):
 
 async def test_a_container_exits_while_there_is_no_driver_and_no_monitor(box):
     container, pid = await start(box, SCRIPT.replace("first ", ""))
-    monitor, process = os.pidfd_open(monitor_pid(box)), os.pidfd_open(pid)
+    monitor, process = pidfd_open(monitor_pid(box)), pidfd_open(pid)
     await box.driver.close()
-    signal.pidfd_send_signal(monitor, signal.SIGKILL)
+    pidfd_send_signal(monitor, signal.SIGKILL)
     assert await exited(monitor)
     os.kill(pid, signal.SIGUSR1)
     assert await exited(process)
@@ -76,7 +77,7 @@ async def test_a_container_exits_while_there_is_no_driver_and_no_monitor(box):
 
 async def test_the_monitor_outlives_the_driver_until_its_last_container_exits(box):
     container, pid = await start(box)
-    monitor = os.pidfd_open(monitor_pid(box))
+    monitor = pidfd_open(monitor_pid(box))
     await box.driver.close()
     os.kill(pid, signal.SIGUSR1)
     assert await exited(monitor)
@@ -86,7 +87,7 @@ async def test_the_monitor_outlives_the_driver_until_its_last_container_exits(bo
 
 async def test_a_new_drivers_monitor_takes_over_in_the_middle_of_a_line(box):
     container, pid = await start(box)
-    monitor = os.pidfd_open(monitor_pid(box))
+    monitor = pidfd_open(monitor_pid(box))
     await box.driver.close()
     await restart_driver(box)
     assert await exited(monitor)

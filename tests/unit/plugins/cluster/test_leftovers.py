@@ -89,7 +89,7 @@ def test_the_lines_of_a_command_are_shown_once_and_while_it_runs(monkeypatch, tm
 
 
 def test_the_steps_of_a_command_are_seen_and_a_stalled_one_is_killed(monkeypatch):
-    script = f"import os, signal; os.utime(os.memfd_create({FILE_NAME!r}), ns=(7, 7)); signal.pause()"
+    script = f"import ctypes, os, signal; os.utime(ctypes.CDLL(None).memfd_create({FILE_NAME.encode()!r}, 0), ns=(7, 7)); signal.pause()"
     monkeypatch.setattr(progress, "CHECK_SECONDS", 0.01)
     monkeypatch.setattr(progress.Silence, "measure", lambda _self, _pid, step: 300 if step == 7 else 0)
     with pytest.raises(subprocess.TimeoutExpired):

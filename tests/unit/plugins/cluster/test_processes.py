@@ -23,7 +23,7 @@ from windlass.cli.local.processes import supervisor
 from windlass.cli.local.processes.control import SOCKET
 from windlass.cli.local.processes.records import ProcessRecord, clean_environment, spawn
 from windlass.cli.local.processes.supervisor import next_delay
-from windlass.errors import ConfigError, WindlassError
+from windlass.errors import WindlassError
 from windlass.plugin.hostfs.log_rotation import rotate
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.upgrade import installation
@@ -87,15 +87,6 @@ def test_records_say_what_was_started(table, tmp_path):
     assert json.loads((tmp_path / "run" / "a.json").read_text())["command"] == SLEEPER
 
 
-@pytest.mark.pidfd
-def test_a_python_that_could_not_end_a_process_starts_none(tmp_path, monkeypatch):
-    monkeypatch.delattr("os.pidfd_open")
-    with pytest.raises(ConfigError, match=r"without os\.pidfd_open.*-m venv"):
-        ProcessTable(tmp_path, tmp_path).start("one", ["true"])
-    assert list(tmp_path.iterdir()) == []
-
-
-@pytest.mark.pidfd
 def test_a_process_inherits_no_umask_locale_signal_state_or_descriptor(table, tmp_path, monkeypatch):
     monkeypatch.setenv("LC_ALL", "xx_XX.ISO-8859-1")
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
@@ -191,7 +182,9 @@ def test_an_earlier_supervisor_stays_while_its_foreground_command_waits_for_it(t
     table.start("a", SLEEPER)
     table.keep_running()
     old, table._control.revision = table.supervisor_pid(), 1
-    program = f"import os; os.pidfd_open({old}); print(flush=True); input()"
+    program = (
+        f"from windlass.plugin.hostfs.descriptors import pidfd_open; pidfd_open({old}); print(flush=True); input()"
+    )
     command = [sys.executable, "-S", "-c", program, "--foreground"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as foreground:
         foreground.stdout.readline()

@@ -7,8 +7,6 @@ import pytest
 
 from windlass_runtime.docker.signals import is_alive, send_directly
 
-pytestmark = pytest.mark.pidfd
-
 ANY_CGROUP = "/"
 """As a container id, it matches the cgroups of every process."""
 

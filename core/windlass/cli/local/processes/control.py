@@ -17,6 +17,7 @@ from typing import Any
 from windlass.aio.liveness import CHECK_SECONDS, HUNG_SECONDS, Silence, kill_hung
 from windlass.errors import WindlassError
 from windlass.files import short_path
+from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
 
 SOCKET = "supervisor.sock"
 REVISION = 4
@@ -95,9 +96,9 @@ class Control:
     def terminate(self) -> None:
         """End the supervisor and wait until it has exited. Its shell starts another, as after `kill`."""
         with suppress(ProcessLookupError):
-            handle = os.pidfd_open(self.pid)
+            handle = pidfd_open(self.pid)
             try:
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+                pidfd_send_signal(handle, signal.SIGKILL)
                 select.select([handle], [], [], TIMEOUT_SECONDS)
             finally:
                 os.close(handle)

@@ -12,8 +12,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from windlass.config.interpreter import OWN_PYTHON
-from windlass.errors import ConfigError
+from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
 
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
 DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
@@ -31,15 +30,6 @@ OPTIONAL_KEYS = {
 }
 """The keys of a record's file, with their fields."""
 SYSTEM_PATH = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin", "/bin")
-
-
-def check_python() -> None:
-    """Raise ConfigError for a Python that was built for kernels too old to start and stop processes safely."""
-    if not hasattr(os, "pidfd_open"):
-        raise ConfigError(
-            f"{OWN_PYTHON} was built without os.pidfd_open, which is common with conda; create the virtual "
-            "environment with your distribution's Python (/usr/bin/python3 -m venv)"
-        )
 
 
 def clean_environment(extra: Mapping[str, str]) -> dict[str, str]:
@@ -118,7 +108,7 @@ class ProcessRecord:
         if not self.running:
             return True
         try:
-            handle = os.pidfd_open(self.pid)
+            handle = pidfd_open(self.pid)
         except ProcessLookupError:
             return True
         try:
@@ -130,7 +120,7 @@ class ProcessRecord:
 def _terminate(handle: int, grace_seconds: float) -> bool:
     for number, seconds in ((signal.SIGTERM, grace_seconds), (signal.SIGKILL, 10.0)):
         try:
-            signal.pidfd_send_signal(handle, number)
+            pidfd_send_signal(handle, number)
         except ProcessLookupError:
             return True
         if select.select([handle], [], [], seconds)[0]:

@@ -25,6 +25,7 @@ from windlass.cli.local.processes.control import REVISION, SOCKET
 from windlass.cli.local.processes.records import ProcessRecord, Records
 from windlass.clock import rfc3339
 from windlass.files import short_path
+from windlass.plugin.hostfs.descriptors import P_PIDFD, pidfd_open
 from windlass.plugin.hostfs.log_rotation import rotate
 from windlass.serving import oom
 from windlass.serving.open_files import raise_open_files_limit
@@ -73,7 +74,7 @@ def _log(event: str, **fields: Any) -> None:
 def _reap(handle: int) -> str:
     """Describe how a process exited. The kernel reports that only to its parent."""
     with suppress(OSError):
-        if result := os.waitid(os.P_PIDFD, handle, os.WEXITED):
+        if result := os.waitid(P_PIDFD, handle, os.WEXITED):
             if result.si_code == os.CLD_EXITED:
                 return f"exited with code {result.si_status}"
             return f"was killed by signal {result.si_status} ({signal.strsignal(result.si_status)})"
@@ -145,7 +146,7 @@ class Supervisor:
 
     def _watch(self, child: Child) -> None:
         try:
-            handle = os.pidfd_open(child.record.pid)
+            handle = pidfd_open(child.record.pid)
         except ProcessLookupError:
             self._note_exit(child, "exited")
             return

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from windlass.cli.local.processes.control import REVISION, SOCKET, Control
 from windlass.cli.local.processes.location import record_location
-from windlass.cli.local.processes.records import ProcessRecord, Records, check_python, clean_environment, spawn
+from windlass.cli.local.processes.records import ProcessRecord, Records, clean_environment, spawn
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import WindlassError
 from windlass.serving import oom
@@ -36,7 +36,6 @@ class ProcessTable(Records):
 
     def start(self, name: str, command: Sequence[str], environment: Mapping[str, str] | None = None) -> ProcessRecord:
         """Start a command unless it runs. It is not restarted until `keep_running`. Raises WindlassError."""
-        check_python()
         known = self.get(name)
         if known is None or not known.running:
             record_location(self.run_dir)

@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from windlass.plugin.hostfs.descriptors import memfd_create
 from windlass.plugin.hostfs.files import read_or_empty, staging_directory
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_backups.restic.errors import ResticError, classify, failure, is_retrying_in_vain
@@ -59,7 +60,7 @@ class Command:
 
 def anonymous_file(files: ExitStack, text: str) -> str:
     """Return the path at which child processes can read `text`, until `files` is closed."""
-    file = files.enter_context(os.fdopen(os.memfd_create("restic"), "w"))
+    file = files.enter_context(os.fdopen(memfd_create("restic"), "w"))
     os.fchmod(file.fileno(), 0o600)  # ssh rejects a key that others can read
     file.write(text.strip() + "\n")
     file.flush()

@@ -21,7 +21,7 @@ NEEDED_MIB = 500
 """For the environment and its bytecode, and for the copies of the bundle."""
 LINE = re.compile(r"windlass-fact (\w+)=(.*)")
 """A login shell's start-up files may print other lines."""
-PYTHON_VERSION = 'import os, sys; os.pidfd_open; print("%d.%d" % sys.version_info[:2])'
+PYTHON_VERSION = 'import sys; print("%d.%d" % sys.version_info[:2])'
 SOURCE = "source="
 CONNECT = (
     "import socket, sys; sys.tracebacklimit = 0; "

@@ -70,8 +70,6 @@ def _choose_target(manifest: Manifest) -> Target:
     problem = manifest.find_glibc_problem(version if library == "glibc" else "")
     if problem:
         raise BundleError(problem)
-    if not hasattr(os, "pidfd_open"):
-        raise BundleError(f"{sys.executable} lacks os.pidfd_open, which a node needs; use your distribution's Python")
     return target
 
 

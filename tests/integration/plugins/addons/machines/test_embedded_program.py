@@ -14,7 +14,6 @@ from windlass_cluster.wheelhouse import Platform, PluginWheels
 from windlass_machines.bundling.images import SavedImages
 from windlass_machines.embedded.contents import Bundle
 
-pytestmark = pytest.mark.pidfd
 PYTHON = (os.path.realpath(sys.executable), "-S")
 
 

@@ -78,7 +78,7 @@ class Side:
         try:
             connection.request("GET", "/")
             return connection.getresponse().read().decode()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return None
         finally:
             connection.close()

@@ -105,7 +105,7 @@ async def compare(planes, rows, size, *, shows_cpu, shows_writes):
     for row in rows:
         before = [plane.cpu_seconds() for plane in planes]
         values = await measure(planes, row, size)
-        note = ";".join(map(partial(cpu_note, ROUNDS * size), planes, before)) if shows_cpu else ""
+        note = ";".join(map(partial(cpu_note, ROUNDS * size), planes, before, strict=False)) if shows_cpu else ""
         ratios.append(print_row(row.__doc__, values, less_is_better=row is stall, note=note))
     if len(planes) > 1:
         print(f"| Geometric mean | | | {statistics.geometric_mean(ratios):.2f} |")

@@ -33,13 +33,12 @@ class Cache(Protocol):
         """Forget all entries."""
 
 
-C = TypeVar("C", bound=Cache)
 K = TypeVar("K")
 V = TypeVar("V")
 _transient: WeakValueDictionary[int, Cache] = WeakValueDictionary()
 
 
-def transient(cache: C) -> C:
+def transient[C: Cache](cache: C) -> C:
     """Have `clear_transient` empty a cache. Use it above `lru_cache` where the entries are small or shared."""
     _transient[id(cache)] = cache
     return cache
@@ -108,14 +107,14 @@ def bounded_cache(
     expansion: int = 2,
     size_of: Callable[[Any], int] | None = None,
     is_transient: bool = True,
-) -> "Callable[[Callable[..., V]], _lru_cache_wrapper[V]]":
+) -> Callable[[Callable[..., V]], _lru_cache_wrapper[V]]:
     """Like `lru_cache`, but emptied when it reaches `max_bytes`, and when a server frees memory.
 
     An entry counts as `expansion` bytes for each character of its positional arguments, plus `size_of` its result.
     Turn off `is_transient` if computing all entries again would block the server.
     """
 
-    def decorate(function: Callable[..., V]) -> "_lru_cache_wrapper[V]":
+    def decorate(function: Callable[..., V]) -> _lru_cache_wrapper[V]:
         limit = ByteLimit(max_bytes)
 
         @lru_cache(entries)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from windlass.errors import WindlassError
 from windlass.files import write_atomically
@@ -40,7 +40,6 @@ EXTENSIONS_TAG = 0xA3
 DNS_NAME_TAG = 0x82
 IP_ADDRESS_TAG = 0x87
 ALTERNATIVE_NAMES_OID = bytes.fromhex("551d11")
-T = TypeVar("T")
 BUILT_IN_HOSTS = (
     "127.0.0.1",
     "::1",
@@ -185,7 +184,7 @@ def is_rotating(pki: Path) -> bool:
     return (pki / ROTATION).is_dir()
 
 
-class Reloader(Generic[T]):
+class Reloader[T]:
     """A value that is loaded again when its files have changed, such as a TLS context.
 
     The value is replaced instead of updated, because a TLS context cannot forget a CA. The files are checked when the

@@ -16,6 +16,7 @@ from windlass.cli.options import config_option, data_dir_option, log_level_optio
 from windlass.cli.terminal import echo_styled, unfiltered_output
 from windlass.config import load_config
 from windlass.errors import PluginError
+from windlass.signatures import signature_of
 
 if TYPE_CHECKING:
     from windlass.cli.manifest_files import read_files
@@ -80,7 +81,7 @@ if not TYPE_CHECKING:  # mypy would accept any name
     __getattr__, __dir__ = lazy_names.module_hooks(globals(), _MODULES)
 
 
-def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> "PluginManager":
+def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> PluginManager:
     """Load the plugins of the cluster in `data_dir`, with its configuration file unless `config_path` is given."""
     from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415 - see `_MODULES`
 
@@ -100,7 +101,7 @@ def plugin_options(plugin: str) -> Callable[[Callable[..., Any]], Callable[..., 
     """
 
     def decorate(command: Callable[..., Any]) -> Callable[..., None]:
-        wanted = inspect.signature(command).parameters.keys()
+        wanted = signature_of(command).parameters.keys()
         if ("client" in wanted) != inspect.iscoroutinefunction(command):
             raise PluginError(f"command {command.__name__} must be `async def` if and only if it takes `client`")
         connects = wanted & {"client", "connection"}

@@ -91,7 +91,7 @@ def release_memory_periodically() -> None:
 class _Releaser:
     """Frees what a process no longer needs, whenever it has grown and every few minutes."""
 
-    def __init__(self, loop: "asyncio.AbstractEventLoop") -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._small_blocks = sys.getallocatedblocks() + SMALL_HEAP_BLOCKS
         self._blocks = sys.getallocatedblocks()
@@ -206,7 +206,7 @@ def seldom_collecting() -> Iterator[None]:
     with _lock:
         _thresholds.append(gc.get_threshold())
         if _thresholds[0][0]:  # 0 is off
-            gc.set_threshold(*map(max, _thresholds[0], (YOUNG_IN_BLOCKS, *OLDER)))
+            gc.set_threshold(*map(max, _thresholds[0], (YOUNG_IN_BLOCKS, *OLDER), strict=False))
     try:
         yield
     finally:

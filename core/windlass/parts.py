@@ -7,13 +7,11 @@ its signals and its heartbeat, look up the current part. In a process with one s
 import threading
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, TextIO, TypeVar
+from typing import TYPE_CHECKING, TextIO
 
 if TYPE_CHECKING:
     import socket
     import ssl
-
-T = TypeVar("T")
 
 
 class Part:
@@ -34,7 +32,7 @@ class Part:
 PARTS: list[Part] = []
 """In the order of their start. The last one has the main thread."""
 CURRENT_PART: ContextVar[Part | None] = ContextVar("part", default=None)
-LOCAL_SERVERS: dict[tuple[str, int], Callable[["ssl.SSLContext", str], "socket.socket"]] = {}
+LOCAL_SERVERS: dict[tuple[str, int], Callable[[ssl.SSLContext, str], socket.socket]] = {}
 """For each address that a part serves to the others without TCP, `Acceptor.connect_locally`."""
 
 
@@ -48,7 +46,7 @@ def has_main_thread() -> bool:
     return not PARTS or current_part() is PARTS[-1]
 
 
-def in_current_part(function: Callable[[], T]) -> Callable[[], T]:
+def in_current_part[T](function: Callable[[], T]) -> Callable[[], T]:
     """Bind the target of a new thread to the caller's part."""
     part = CURRENT_PART.get()
 

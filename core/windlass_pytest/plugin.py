@@ -90,7 +90,7 @@ def _marked_options(request: pytest.FixtureRequest) -> dict[str, Any]:
 
 
 @pytest.fixture(scope="session")
-def _windlass_client_defaults() -> "ClientDefaults":
+def _windlass_client_defaults() -> ClientDefaults:
     from windlass_pytest.client_defaults import ClientDefaults  # noqa: PLC0415 - see the module's docstring
 
     logging.root.manager.loggerDict = _Loggers(logging.root.manager.loggerDict)
@@ -126,7 +126,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 @contextmanager
-def _shared_cluster(request: pytest.FixtureRequest, options: dict[str, Any]) -> "Iterator[InProcessCluster]":
+def _shared_cluster(request: pytest.FixtureRequest, options: dict[str, Any]) -> Iterator[InProcessCluster]:
     from windlass.testing.cluster import ClusterOptions, InProcessCluster  # noqa: PLC0415 - see the module's docstring
 
     defaults = request.getfixturevalue("_windlass_client_defaults")
@@ -143,8 +143,8 @@ def windlass_cluster_factory(
     request: pytest.FixtureRequest,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
-    _windlass_client_defaults: "ClientDefaults",
-) -> "Iterator[Callable[..., InProcessCluster]]":
+    _windlass_client_defaults: ClientDefaults,
+) -> Iterator[Callable[..., InProcessCluster]]:
     """Start clusters with `factory(nodes=3, ...)`.
 
     Clients' defaults lead to the first. They are stopped after the test.
@@ -175,9 +175,9 @@ def windlass_cluster_factory(
 @pytest.fixture
 def windlass_cluster(
     request: pytest.FixtureRequest,
-    windlass_cluster_factory: "Callable[..., InProcessCluster]",
-    _windlass_client_defaults: "ClientDefaults",
-) -> "Iterator[InProcessCluster]":
+    windlass_cluster_factory: Callable[..., InProcessCluster],
+    _windlass_client_defaults: ClientDefaults,
+) -> Iterator[InProcessCluster]:
     """Run a cluster for one test, with the options of `@pytest.mark.windlass(...)`."""
     cluster = windlass_cluster_factory(**_marked_options(request))
     with _windlass_client_defaults.leading_to(cluster):  # another fixture may have started the factory's first
@@ -185,7 +185,7 @@ def windlass_cluster(
 
 
 @pytest.fixture(scope="module")
-def windlass_module_cluster(request: pytest.FixtureRequest) -> "Iterator[InProcessCluster]":
+def windlass_module_cluster(request: pytest.FixtureRequest) -> Iterator[InProcessCluster]:
     """Run one cluster for a module's tests, with the options of `pytestmark = pytest.mark.windlass(...)`."""
     with _shared_cluster(request, _marked_options(request)) as cluster:
         yield cluster
@@ -200,13 +200,13 @@ def windlass_session_options() -> dict[str, Any]:
 @pytest.fixture(scope="session")
 def windlass_session_cluster(
     request: pytest.FixtureRequest, windlass_session_options: dict[str, Any]
-) -> "Iterator[InProcessCluster]":
+) -> Iterator[InProcessCluster]:
     """Run one cluster for all tests."""
     with _shared_cluster(request, windlass_session_options) as cluster:
         yield cluster
 
 
 @pytest.fixture
-def windlass_kubeconfig(windlass_cluster: "InProcessCluster") -> str:
+def windlass_kubeconfig(windlass_cluster: InProcessCluster) -> str:
     """Return the path of the kubeconfig of the test's cluster, to which the defaults of all clients lead."""
     return str(windlass_cluster.kubeconfig)

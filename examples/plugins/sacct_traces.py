@@ -21,7 +21,7 @@ class Sacct(TraceFormat):
         for number, line in enumerate(text.splitlines()[1:], 2):
             try:
                 tasks.append(task(*line.split("|")))
-            except (TypeError, ValueError):
+            except TypeError, ValueError:
                 raise WindlassError(f"{name}, line {number}: expected an ID and three numbers") from None
         return Workload(tasks=tasks)
 

@@ -2,13 +2,11 @@
 
 import asyncio
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from windlass import NetworkDriverError, VolumeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.isolation.volume_errors import UnknownOutcomeError, quotes_secret, redact
 
-T = TypeVar("T")
 MOUNT_SECONDS = 120.0
 PROVISION_SECONDS = 600.0
 """The timeout of calls that may copy a volume."""
@@ -17,7 +15,7 @@ NETWORK_SECONDS = 240.0
 log = get_logger(__name__)
 
 
-async def without_secret(work: Awaitable[T]) -> T:
+async def without_secret[T](work: Awaitable[T]) -> T:
     """Await a driver's call, and replace an error that quotes its Secret: errors become logs and tenants' Events."""
     try:
         return await work
@@ -29,7 +27,7 @@ async def without_secret(work: Awaitable[T]) -> T:
         raise UnknownOutcomeError(redact(f"the driver failed: {error!r}")) from None
 
 
-async def call_driver(work: Awaitable[T], seconds: float) -> T:
+async def call_driver[T](work: Awaitable[T], seconds: float) -> T:
     """Await a volume driver's call. Raises the driver's VolumeDriverError, or UnknownOutcomeError."""
     try:
         async with asyncio.timeout(seconds):
@@ -43,7 +41,7 @@ async def call_driver(work: Awaitable[T], seconds: float) -> T:
         raise UnknownOutcomeError(f"the driver failed: {error!r}") from error
 
 
-async def call_network(work: Awaitable[T]) -> T:
+async def call_network[T](work: Awaitable[T]) -> T:
     """Await a network driver's call. Raises NetworkDriverError."""
     try:
         async with asyncio.timeout(NETWORK_SECONDS):

@@ -6,7 +6,7 @@ They have no guarding proxy, because each caller decides what a failure costs. I
 import traceback
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from windlass.aio.escapes import describe, original
 from windlass.boundary.calls import Errors, PluginCallError
@@ -14,13 +14,12 @@ from windlass.plugin.isolation.guarding import PluginCalls
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.loading.selection import full_name
 
-T = TypeVar("T")
 ANY_ERROR = Errors(expected=(PluginCallError,))
 """For a call that has no way to decline, so that every exception is a failure."""
 
 
 @dataclass(frozen=True, slots=True)
-class Extension(Generic[T]):
+class Extension[T]:
     """A driver, its name as in `plugins list`, and the guard that logs and counts its plugin's failures."""
 
     name: str

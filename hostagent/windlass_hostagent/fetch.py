@@ -109,6 +109,6 @@ class ObjectFetcher:
         return self._recent[key]
 
 
-def _retrieve_error(task: "asyncio.Task[_Response]") -> None:
+def _retrieve_error(task: asyncio.Task[_Response]) -> None:
     if not task.cancelled():
         task.exception()  # every caller may have been cancelled

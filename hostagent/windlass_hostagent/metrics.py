@@ -3,11 +3,9 @@
 import math
 import time
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from prometheus_client import Counter, Gauge, Histogram
 
-T = TypeVar("T")
 BUCKETS = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 30.0, 60.0, 120.0, 600.0)
 
 POD_SYNCS = Histogram(
@@ -44,7 +42,7 @@ for _ttl in (CLIENT_TTL, SERVER_TTL):
     _ttl.set(math.inf)  # 0 would raise an alert on a node that does not renew its certificate
 
 
-async def runtime_call(operation: str, call: Awaitable[T]) -> T:
+async def runtime_call[T](operation: str, call: Awaitable[T]) -> T:
     """Await and count a call of the runtime. `operation` is the kubelet's name for it."""
     errors = RUNTIME_ERRORS.labels(operation)
     RUNTIME_CALLS.labels(operation).inc()
@@ -52,7 +50,7 @@ async def runtime_call(operation: str, call: Awaitable[T]) -> T:
         return await call
 
 
-async def storage_call(operation: str, plugin: str, call: Awaitable[T]) -> T:
+async def storage_call[T](operation: str, plugin: str, call: Awaitable[T]) -> T:
     """Await and count a mount or an unmount. One that is cancelled, as by a timeout, counts as failed."""
     errors = STORAGE_ERRORS.labels(operation, plugin)
     started = time.perf_counter()

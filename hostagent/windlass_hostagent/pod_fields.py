@@ -85,7 +85,7 @@ def is_lost_path(pod: ObjView, path: str) -> bool:
     """Return whether a restore has marked a host path as one whose files were lost with their machine."""
     try:
         return path in json.loads(annotations_of(pod).get("windlass.dev/lost-paths", "[]"))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
 
 

@@ -1,14 +1,12 @@
 """Lets the agent start without a third-party network, proxy, policy, DNS or volume driver that cannot be built."""
 
 from collections.abc import Callable
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from windlass import ConfigError, NetworkDriverError
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.loading.selection import full_name
 from windlass_hostagent.extensions import note_unbuilt
-
-T = TypeVar("T")
 
 
 class UnbuiltDriver:
@@ -23,7 +21,7 @@ class UnbuiltDriver:
     setup = sync = apply = check = status = add = delete = gc = teardown = serve = _fail
 
 
-def build_or_placeholder(plugins: PluginManager, hook: DriverHook, name: str, build: Callable[[], T]) -> T | Any:
+def build_or_placeholder[T](plugins: PluginManager, hook: DriverHook, name: str, build: Callable[[], T]) -> T | Any:
     """Build the node's only driver of a kind, or return an UnbuiltDriver after an unexpected failure.
 
     Raises ConfigError and PluginError for what the administrator must correct, such as an unknown name.
@@ -40,7 +38,7 @@ def build_or_placeholder(plugins: PluginManager, hook: DriverHook, name: str, bu
         return UnbuiltDriver(f"plugin {plugin}: {reason}")
 
 
-def build_or_skip(plugins: PluginManager, hook: DriverHook, name: str, build: Callable[[], T]) -> T | None:
+def build_or_skip[T](plugins: PluginManager, hook: DriverHook, name: str, build: Callable[[], T]) -> T | None:
     """Build one of several drivers, or return None if a third party's fails. Raises ConfigError and PluginError."""
     try:
         return build()

@@ -39,7 +39,7 @@ def raise_for(status: int, text: str) -> None:
         return
     try:
         explanation = str(orjson.loads(text)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         explanation = text.strip() or f"Docker responded with status {status}"
     raise (NotFound if status == 404 else DockerApiError)(status, explanation)
 
@@ -116,7 +116,7 @@ class DockerEngine:
             async with asyncio.timeout(seconds):
                 try:
                     status, text = await exchange()
-                except (aiohttp.ServerDisconnectedError, ConnectionError):
+                except aiohttp.ServerDisconnectedError, ConnectionError:
                     # A connection kept from before the daemon's restart. All our calls may be repeated.
                     status, text = await exchange()
         raise_for(status, text)

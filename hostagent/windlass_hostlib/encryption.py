@@ -55,7 +55,7 @@ class Setting:
     plain_ports: Sequence[int] = ()
 
     @classmethod
-    def parse(cls, text: str) -> "Setting":
+    def parse(cls, text: str) -> Setting:
         """Read a setting. One that is damaged, or from a newer release, must not turn encryption off."""
         if not text:
             return cls()
@@ -63,7 +63,7 @@ class Setting:
             values = json.loads(text)
             ports = tuple(port for port in map(int, values["plain_ports"]) if 0 < port < 65535)
             return cls(Stage(values["stage"]), int(values["rotation"]), ports)
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             return cls(Stage.ON, 0, (22, 6443))
 
     def __str__(self) -> str:
@@ -108,7 +108,7 @@ def _parse_report(text: str) -> Report:
     try:
         given = json.loads(text)
         values = {name: given.get(name, default) for name, default in json.loads(str(Report())).items()}
-    except (ValueError, AttributeError, RecursionError):
+    except ValueError, AttributeError, RecursionError:
         return Report()
     is_typed = all(type(values[name]) is type(default) for name, default in json.loads(str(Report())).items())
     return Report(**values) if is_typed else Report()
@@ -132,5 +132,5 @@ def read_tunnels(state_dir: Path) -> list[Tunnel]:
     """Return the tunnels of the node whose network has this state directory."""
     try:
         return [Tunnel(*row) for row in json.loads(read_or_empty(state_dir / DIRECTORY / TUNNELS))]
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return []

@@ -11,8 +11,8 @@ if TYPE_CHECKING:
 class NodeAccess(NamedTuple):
     """The agent's cache of all Nodes, which has synced, and its client, which may change only its own Node."""
 
-    nodes: "Informer"
-    client: "Client"
+    nodes: Informer
+    client: Client
     clock: Clock
 
 

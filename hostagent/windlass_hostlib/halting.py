@@ -35,7 +35,7 @@ def halted_pods(
             request = {"longest_seconds": longest_seconds, "cleans_up": cleans_up}
             connection.sendall(json.dumps(request).encode() + b"\n")
             _follow(connection, report)
-        except (FileNotFoundError, ConnectionRefusedError):
+        except FileNotFoundError, ConnectionRefusedError:
             pass  # no agent runs
         except (OSError, ValueError) as error:
             report(f"the host agent has not stopped its pods: {error}")

@@ -8,7 +8,6 @@ Each node measures the time itself, so a hold also ends if its controller has st
 
 import math
 from collections.abc import Iterable
-from typing import Generic, TypeVar
 
 from windlass import Clock, ObjView
 from windlass.objects import annotations_of, labels_of
@@ -17,7 +16,6 @@ WAIT_SECONDS = "windlass.dev/wait-seconds"
 WAITING = "windlass.dev/waiting"
 MAX_SECONDS = 120
 """By then Linux has given up a connection attempt."""
-Key = TypeVar("Key")
 
 
 def wait_seconds_of(service: ObjView) -> int:
@@ -26,7 +24,7 @@ def wait_seconds_of(service: ObjView) -> int:
     return min(int(text), MAX_SECONDS) if text.isdecimal() and len(text) < 10 else 0
 
 
-class Holds(Generic[Key]):
+class Holds[Key]:
     """The time at which each hold ends, on the monotonic clock. That of an expired one is infinite."""
 
     def __init__(self, clock: Clock) -> None:

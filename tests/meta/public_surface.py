@@ -74,7 +74,7 @@ SHOWN_IMPORT = re.compile(
 def parameters(function):
     try:
         signature = inspect.signature(function)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     found = []
     for one in signature.parameters.values():
@@ -92,7 +92,7 @@ def describe(module, name):
     key = f"import {module}:{name}"
     try:
         value = getattr(__import__(module, fromlist=[name]), name)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return
     is_ours = getattr(value, "__module__", "").startswith("windlass")
     # The signatures of these classes are Python's, and differ between its versions.

@@ -53,8 +53,8 @@ def test_an_addons_dependencies_are_the_imported_libraries(name):
 
 
 def test_cores_dependencies_are_the_imported_libraries():
-    """Only the scheduler's Protocols import NumPy, and the scheduler brings it. Only type checkers read typing_extensions."""
-    used = libraries_of(ROOT / "core") - {"numpy", "typing-extensions"}
+    """Only the scheduler's Protocols import NumPy, and the scheduler brings it."""
+    used = libraries_of(ROOT / "core") - {"numpy"}
     assert names(project_of(ROOT / "core")["project"]["dependencies"]) == used
 
 

@@ -15,9 +15,7 @@ PACKAGE = ROOT / "core/windlass/typed"
 HEADER = "# Generated from the schemas by `python -m tests.meta.typed_objects`. Do not edit.\n"
 STUB_IMPORTS = """
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, NotRequired
-
-from typing_extensions import ReadOnly, TypedDict
+from typing import Any, Literal, NotRequired, ReadOnly, TypedDict
 
 from windlass.apimachinery.scheme import Resource
 """

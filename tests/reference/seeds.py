@@ -38,7 +38,7 @@ def lookup(value, path):
     for step in path:
         try:
             value = value[step]
-        except (KeyError, IndexError, TypeError):
+        except KeyError, IndexError, TypeError:
             return ABSENT
     return value
 

@@ -170,7 +170,7 @@ class Cluster:
             self.request("DELETE", f"{self.api.path(kind, name)}?gracePeriodSeconds=0&propagationPolicy=Background")
 
     @contextmanager
-    def background(self, *arguments: str, **options: Any) -> "Iterator[subprocess.Popen[bytes]]":
+    def background(self, *arguments: str, **options: Any) -> Iterator[subprocess.Popen[bytes]]:
         """A kubectl that runs on, its output in `stdout`."""
         process = subprocess.Popen(
             ["kubectl", *arguments], env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options
@@ -189,7 +189,7 @@ class Cluster:
             process.stdout.close()
 
     @contextmanager
-    def forward(self, *arguments: str) -> "Iterator[tuple[int, subprocess.Popen[bytes]]]":
+    def forward(self, *arguments: str) -> Iterator[tuple[int, subprocess.Popen[bytes]]]:
         """A `kubectl port-forward`, with the local port that leads there."""
         with self.background("port-forward", *arguments, "--address=127.0.0.1") as process:
             line = process.stdout.readline().decode() if process.stdout else ""

@@ -50,7 +50,7 @@ class CsiTestDriver:
         self.node = {"node_id": f"id-for-{name}", "max_volumes_per_node": 5, "accessible_topology": topology}
         self._servers = []
 
-    def start(self) -> "CsiTestDriver":
+    def start(self) -> CsiTestDriver:
         self.data.mkdir(exist_ok=True)
         for service, path in ((messages.NODE, self.socket), (registration.REGISTRATION, self.registration)):
             handlers = {

@@ -135,7 +135,7 @@ def device_raises_errors_and_leaks_no_files(left, hub, _right):
         ):
             try:
                 call()
-            except (OSError, NetlinkError):
+            except OSError, NetlinkError:
                 continue
             raise AssertionError(f"{call} raised no error")
         device.set_peer(hub.key.public)

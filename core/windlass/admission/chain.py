@@ -53,7 +53,7 @@ class AdmissionChain:
             return self._with("validates_connect")
         return self._plugins_for("validates", request.resource, request.group, request.subresource)
 
-    def for_own_writes(self) -> "AdmissionChain":
+    def for_own_writes(self) -> AdmissionChain:
         """Return the chain for the writes of the API server's controllers."""
         return AdmissionChain(self._with("sees_own_writes"))
 

@@ -8,9 +8,7 @@ count of requested cancellations has grown during the call.
 import asyncio
 from collections.abc import Awaitable, Callable
 from types import TracebackType
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class BlockedError(BaseException):
@@ -76,7 +74,7 @@ class contained:  # noqa: N801 - used like contextlib.suppress
         raise EscapeError(describe(error)) from error
 
 
-async def in_own_task(work: Callable[[], Awaitable[T]], *, grace_seconds: float | None = None) -> T:
+async def in_own_task[T](work: Callable[[], Awaitable[T]], *, grace_seconds: float | None = None) -> T:
     """Await work in a child task, so that the caller stops exactly when it is cancelled. Raises like `contained`.
 
     The work may cancel its own task, swallow the caller's cancellation, or raise something else during its cleanup.
@@ -103,7 +101,7 @@ async def in_own_task(work: Callable[[], Awaitable[T]], *, grace_seconds: float 
         del task  # see `windlass.aio.tasks`
 
 
-async def _wait_for_cleanup(task: "asyncio.Task[Any]", seconds: float | None) -> None:
+async def _wait_for_cleanup(task: asyncio.Task[Any], seconds: float | None) -> None:
     try:
         await asyncio.wait({task}, timeout=seconds)
     except asyncio.CancelledError:
@@ -111,11 +109,11 @@ async def _wait_for_cleanup(task: "asyncio.Task[Any]", seconds: float | None) ->
         raise
 
 
-_stopping: "set[asyncio.Task[Any]]" = set()
+_stopping: set[asyncio.Task[Any]] = set()
 """Cancelled tasks that may outlive their callers. The event loop has only weak references to them."""
 
 
-def _forget(task: "asyncio.Task[Any]") -> None:
+def _forget(task: asyncio.Task[Any]) -> None:
     _stopping.discard(task)
     if not task.cancelled() and task.exception():
         task.get_loop().call_exception_handler({"message": "cleanup failed", "exception": task.exception()})

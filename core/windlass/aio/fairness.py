@@ -15,13 +15,12 @@ from contextlib import contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
 from itertools import islice
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, TypeVarTuple
 
 from windlass.aio.tasks import yield_to_loop
 from windlass.aio.turns import CURRENT_TENANT
 from windlass.parts import CURRENT_PART, Part
 
-T = TypeVar("T")
 Args = TypeVarTuple("Args")
 SLICE_COST = 1000
 """How much work runs on the loop at once."""
@@ -52,7 +51,7 @@ _intervals: list[float] = []
 """The switch interval from before each running function started, to restore afterwards."""
 
 
-async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[Sequence[T]]:
+async def slices[T](items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[Sequence[T]]:
     """Yield consecutive parts of `items`, and let other tasks run between them. `cost` is that of one item.
 
     A short sequence is one part, and never suspends. `items` must not change meanwhile.
@@ -66,7 +65,7 @@ async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIte
             await yield_to_loop()
 
 
-def _next_slice(items: Iterator[T], cost: int | Callable[[T], int]) -> list[T]:
+def _next_slice[T](items: Iterator[T], cost: int | Callable[[T], int]) -> list[T]:
     if isinstance(cost, int):
         return list(islice(items, max(1, SLICE_COST // cost)))
     part = []
@@ -79,7 +78,7 @@ def _next_slice(items: Iterator[T], cost: int | Callable[[T], int]) -> list[T]:
     return part
 
 
-async def each(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[T]:
+async def each[T](items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[T]:
     """Yield the items of `slices` one by one."""
     async for part in slices(items, cost):
         for item in part:
@@ -95,7 +94,7 @@ def is_large(encoded: bytes) -> bool:
     return size > _NEVER_LARGE_BYTES and encoded.count(b",") + size // BYTES_PER_VALUE > LARGE_VALUES
 
 
-async def offload(function: Callable[[*Args], T], *args: *Args, when: bool = True) -> T:
+async def offload[*Args, T](function: Callable[[*Args], T], *args: *Args, when: bool = True) -> T:
     """Call a function in a thread, or directly if `when` is false. A cancelled call that has started runs to its end.
 
     The function may use its arguments, immutable data and `lru_cache`. It needs `on_loop` for state that the loop
@@ -129,7 +128,7 @@ async def wait_for_offloaded() -> bool:
     return bool(calls)
 
 
-async def offload_if_costly(function: Callable[[*Args], T], *args: *Args, large: bool = False) -> T:
+async def offload_if_costly[*Args, T](function: Callable[[*Args], T], *args: *Args, large: bool = False) -> T:
     """Call a function on the loop, and start it again in a thread if it `spend`s more than one slice.
 
     The function must be safe to repeat. With `large`, it starts in the thread.
@@ -165,7 +164,7 @@ async def preload(module: str) -> None:
     await offload_if_costly(import_off_loop, module)
 
 
-def on_loop(function: Callable[[*Args], T], *args: *Args) -> T:
+def on_loop[*Args, T](function: Callable[[*Args], T], *args: *Args) -> T:
     """Call a function on the loop, also from an offloaded one, and return its result. It is never abandoned."""
     loop = _state.loop
     if loop is None:
@@ -186,7 +185,7 @@ def on_loop(function: Callable[[*Args], T], *args: *Args) -> T:
         del result  # as in `offload`
 
 
-def _call_for(result: Future[T], function: Callable[[*Args], T], *args: *Args) -> None:
+def _call_for[T, *Args](result: Future[T], function: Callable[[*Args], T], *args: *Args) -> None:
     try:
         result.set_result(function(*args))
     except Exception as error:  # noqa: BLE001 - raised in the caller's thread

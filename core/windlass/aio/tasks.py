@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 @types.coroutine
-def yield_to_loop() -> Generator[None, None, None]:
+def yield_to_loop() -> Generator[None]:
     """Let every other ready task run first.
 
     Requests that yield at the same points run the same code one after another, while it is still in the CPU cache
@@ -75,7 +75,7 @@ async def every(*coroutines: Coroutine[Any, Any, Any]) -> None:
                 del result
 
 
-async def shielded(work: Coroutine[Any, Any, T]) -> T:
+async def shielded[T](work: Coroutine[Any, Any, T]) -> T:
     """Finish the work before propagating a cancellation. Use it where an interruption would leak a resource."""
     task = asyncio.ensure_future(work)
     try:

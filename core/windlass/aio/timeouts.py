@@ -13,7 +13,7 @@ JUMP_CHECK_SECONDS = 5.0
 JUMP_SECONDS = 30.0
 
 
-async def within(clock: Clock, seconds: float, work: Awaitable[T]) -> T:
+async def within[T](clock: Clock, seconds: float, work: Awaitable[T]) -> T:
     """Return the result of the work, or cancel it after `seconds` and raise TimeoutError. Its own errors propagate."""
     task = asyncio.ensure_future(work)
     try:

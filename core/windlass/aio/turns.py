@@ -16,11 +16,10 @@ from collections.abc import Callable, Coroutine, Generator
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from itertools import count
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, TypeVarTuple
 
 from windlass.clock import Clock
 
-T = TypeVar("T")
 Args = TypeVarTuple("Args")
 ROUND_SECONDS = 0.003
 """A write passes through about ten iterations, so work outside the turns is delayed by ten times this."""
@@ -33,14 +32,14 @@ class Group:
     """Groups get time in proportion to their weights. The tenants of one group get equal parts of its time."""
 
     weight: int
-    waiting: Counter["Tenant"] = field(default_factory=Counter)
+    waiting: Counter[Tenant] = field(default_factory=Counter)
 
 
 @dataclass(slots=True, eq=False)
 class Tenant:
     """The owner of some tasks."""
 
-    turns: "Turns"
+    turns: Turns
     group: Group
     step_seconds: float = 0.0001
     due: float = 0.0
@@ -115,7 +114,7 @@ class Turns:
 
 
 @types.coroutine
-def take_turns(work: Coroutine[Any, Any, T], turns: Turns) -> Generator[Any, None, T]:
+def take_turns[T](work: Coroutine[Any, Any, T], turns: Turns) -> Generator[Any, None, T]:
     """Await `work`, one step per turn of the current tenant.
 
     The work may set `CURRENT_TENANT` itself. Errors are never delayed.
@@ -143,7 +142,7 @@ def take_turns(work: Coroutine[Any, Any, T], turns: Turns) -> Generator[Any, Non
             error = raised
 
 
-async def paced(function: Callable[[*Args], Coroutine[Any, Any, T]], *args: *Args) -> T:
+async def paced[*Args, T](function: Callable[[*Args], Coroutine[Any, Any, T]], *args: *Args) -> T:
     """Await a call in the turns of the current tenant, if any. For the tasks that a request creates."""
     tenant = CURRENT_TENANT.get()
     if tenant is None:

@@ -26,8 +26,8 @@ class StoreStatus(Collector):
         self,
         store: Store,
         cache: WatchCache,
-        backups: "ScheduledBackups | None" = None,
-        local: "LocalBackups | None" = None,
+        backups: ScheduledBackups | None = None,
+        local: LocalBackups | None = None,
     ) -> None:
         self._store = store
         self._cache = cache

@@ -91,7 +91,7 @@ def parse_resize(data: bytes) -> tuple[int, int] | None:
         size: Any = orjson.loads(data)
         width = size["Width"]
         height = size["Height"]
-    except (orjson.JSONDecodeError, KeyError, TypeError):
+    except orjson.JSONDecodeError, KeyError, TypeError:
         return None
     if isinstance(width, int) and isinstance(height, int) and 0 < width < 65536 and 0 < height < 65536:
         return width, height

@@ -6,11 +6,10 @@ search, so a selector without any costs as much as its namespaces have objects.
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from windlass.apimachinery.selectors import LabelSelector
 
-T = TypeVar("T", bound=Hashable)
 _Pair = tuple[str, str]
 _NAMESPACE = "/namespace"
 _EVERYTHING: _Pair = ("/", "")
@@ -32,7 +31,7 @@ def _pairs(namespace: str, labels: Mapping[str, str] | None) -> tuple[_Pair, ...
     return (*(labels or {}).items(), (_NAMESPACE, namespace), _EVERYTHING)
 
 
-class _Postings(Generic[T]):
+class _Postings[T: Hashable]:
     """Items by pair, in the order in which they were added."""
 
     def __init__(self) -> None:
@@ -81,7 +80,7 @@ class _Postings(Generic[T]):
         return sum(len(self._items.get(pair, ())) for pair in pairs)
 
 
-class LabelIndex(Generic[T]):
+class LabelIndex[T: Hashable]:
     """Items by namespace and labels. It does not store the labels, so the caller checks the candidates."""
 
     def __init__(self) -> None:
@@ -100,7 +99,7 @@ class LabelIndex(Generic[T]):
         return self._postings.under(self._postings.rarest(selection))
 
 
-class SelectorIndex(Generic[T]):
+class SelectorIndex[T: Hashable]:
     """Items that select objects, such as Services, by what they select.
 
     A selection is filed under its least used requirement, so a label that all selectors share does not slow a search.

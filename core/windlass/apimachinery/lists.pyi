@@ -1,7 +1,5 @@
 from collections.abc import Sequence
-from typing import Generic, NotRequired
-
-from typing_extensions import ReadOnly, TypedDict
+from typing import Generic, NotRequired, ReadOnly, TypedDict
 
 from windlass.apimachinery.types import ObjectT_co
 

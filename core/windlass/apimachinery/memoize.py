@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 import orjson
 
@@ -17,12 +17,10 @@ MAX_BYTES = 16 * 1024
 MAX_MISSES = 32
 SAMPLE_EVERY = 8
 
-Values = ParamSpec("Values")
-Result = TypeVar("Result")
 _MISSING: Any = object()
 
 
-def memoize_by_value(
+def memoize_by_value[**Values, Result](
     function: Callable[Values, Result], uncached: Callable[Values, Result] | None = None
 ) -> Callable[Values, Result]:
     """Cache a pure function of JSON values. Its result must be immutable, because all callers share it.

@@ -229,7 +229,7 @@ def _canonical_time(text: str, format_time: Callable[[datetime], str], length: i
         if _TIME.fullmatch(text):
             moment = datetime.fromisoformat(text.upper())
             return text if len(text) == length and text[10] == "T" and text[-1] == "Z" else format_time(moment)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         pass  # no such day or hour
     raise ValueError(f"Invalid value: {field_errors.shown(text[:100])}: must be a time as 2006-01-02T15:04:05Z")
 
@@ -307,7 +307,7 @@ class Nested(ApiField):
     def __init__(
         self,
         description: str,
-        schema: "type[ObjectSchema] | Callable[[], type[ObjectSchema]]",
+        schema: type[ObjectSchema] | Callable[[], type[ObjectSchema]],
         *,
         patch_strategy: str = "",
         map_type: str = "",
@@ -319,7 +319,7 @@ class Nested(ApiField):
         self.patch_strategy = patch_strategy
 
     @property
-    def nested_schema(self) -> "type[ObjectSchema]":
+    def nested_schema(self) -> type[ObjectSchema]:
         """The schema, resolved."""
         return self._schema if isinstance(self._schema, type) else self._schema()
 
@@ -329,11 +329,11 @@ class Nested(ApiField):
 
 @transient
 @lru_cache(maxsize=1024)
-def _instance(schema: "type[ObjectSchema]") -> "ObjectSchema":
+def _instance(schema: type[ObjectSchema]) -> ObjectSchema:
     return schema()
 
 
-def _load_items(declared: "type[ObjectSchema] | ApiField", items: Mapping[Any, Any]) -> dict[Any, Any]:
+def _load_items(declared: type[ObjectSchema] | ApiField, items: Mapping[Any, Any]) -> dict[Any, Any]:
     """Load list items by index, or map values by key."""
     field = Nested("", declared) if isinstance(declared, type) else declared
     loaded = {}
@@ -358,7 +358,7 @@ class ListOf(ApiField):
     def __init__(  # noqa: PLR0913
         self,
         description: str,
-        item: "type[ObjectSchema] | ApiField",
+        item: type[ObjectSchema] | ApiField,
         *,
         min_items: int = 0,
         max_items: int | None = None,
@@ -385,7 +385,7 @@ class ListOf(ApiField):
 class MergedList(ListOf):
     """An array of objects that strategic merge patch and server-side apply both merge by the field `key`."""
 
-    def __init__(self, description: str, item: "type[ObjectSchema]", key: str, **kwargs: Any) -> None:
+    def __init__(self, description: str, item: type[ObjectSchema], key: str, **kwargs: Any) -> None:
         merging: dict[str, Any] = {"patch_strategy": "merge", "patch_merge_key": key, "list_map_keys": (key,)}
         super().__init__(description, item, list_type="map", **merging, **kwargs)
 
@@ -401,7 +401,7 @@ class MapOf(ApiField):
     def __init__(
         self,
         description: str,
-        value: "ApiField | type[ObjectSchema]",
+        value: ApiField | type[ObjectSchema],
         *,
         key_checks: Sequence[FieldCheck] = (),
         patch_strategy: str = "",
@@ -427,9 +427,7 @@ class AnyValue(ApiField):
 class Either(ApiField):
     """An object of a schema or, in short, a value of another JSON type (`JSONSchemaPropsOrBool`)."""
 
-    def __init__(
-        self, description: str, schema: "Callable[[], type[ObjectSchema]]", short: type, **kwargs: Any
-    ) -> None:
+    def __init__(self, description: str, schema: Callable[[], type[ObjectSchema]], short: type, **kwargs: Any) -> None:
         super().__init__(description, **kwargs)
         self.nested = Nested(description, schema)
         self.short = short

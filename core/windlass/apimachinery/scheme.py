@@ -110,7 +110,7 @@ class Strategy:
     comes_from_templates: bool = False
     """Deprecated and ignored: every object is validated on its own."""
 
-    def of_subresource(self, name: str) -> "Strategy":  # noqa: ARG002 - the base strategy has none
+    def of_subresource(self, name: str) -> Strategy:  # noqa: ARG002 - the base strategy has none
         """Return the strategy for writes to a subresource that the generic handler serves.
 
         `status` has no separate one.
@@ -262,7 +262,7 @@ class KindDefinition:
     plural: str
     singular: str
     namespaced: bool
-    schema: "type[ObjectSchema]"
+    schema: type[ObjectSchema]
     strategy: Strategy = field(default_factory=Strategy)
     short_names: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
@@ -277,11 +277,11 @@ class KindDefinition:
     replaces: str | Sequence[str] = ()
     served: bool = True
     third_party: bool = False
-    versions: Sequence["KindDefinition"] = field(default=(), repr=False, compare=False)
+    versions: Sequence[KindDefinition] = field(default=(), repr=False, compare=False)
     requires: Sequence[str] = ()
 
     @classmethod
-    def of(cls, resource: Resource[ObjView], schema: "type[ObjectSchema]", **options: Any) -> "KindDefinition":
+    def of(cls, resource: Resource[ObjView], schema: type[ObjectSchema], **options: Any) -> KindDefinition:
         """Return the definition of a resource.
 
         `options` are the other fields. The kind is named after the schema's class.

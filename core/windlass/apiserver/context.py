@@ -49,7 +49,7 @@ class Server:
         return self.shared(_own_backend)
 
     @property
-    def client(self) -> "Client":
+    def client(self) -> Client:
         """An in-process client with an administrator's permissions."""
         return self.shared(_loopback_client)
 
@@ -62,13 +62,13 @@ class Server:
         """Raise 403 unless the authorizers allow an action."""
         self.authorization.check(attributes)
 
-    def peers(self) -> AbstractAsyncContextManager[Mapping[str, "Transport"]]:
+    def peers(self) -> AbstractAsyncContextManager[Mapping[str, Transport]]:
         """Yield transports to the other running API servers, by URL."""
         from windlass.apiserver.peers import open_peers  # noqa: PLC0415 - imports yarl
 
         return open_peers(self.settings, self.reader)
 
-    def shared(self, build: Callable[["Server"], T]) -> T:
+    def shared(self, build: Callable[[Server], T]) -> T:
         """Return `build(self)`, which is called once per server."""
         if build not in self._shared:
             self._shared[build] = build(self)
@@ -80,7 +80,7 @@ def _own_backend(server: Server) -> Backend:
     return replace(server.backend, admission=server.backend.admission.for_own_writes(), access=None)
 
 
-def _loopback_client(server: Server) -> "Client":
+def _loopback_client(server: Server) -> Client:
     from windlass.client import Client, InProcessTransport  # noqa: PLC0415 - only if a plugin takes a client
 
     return Client(InProcessTransport(server.app, user=API_SERVER_USER, groups=(ADMIN_GROUP,)))

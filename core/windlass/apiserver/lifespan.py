@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from windlass.aio.escapes import in_own_task
 from windlass.api.store_status import StoreStatus
@@ -27,8 +27,8 @@ STORE_WAIT_SECONDS = 3.0
 RETRY_SECONDS = 0.5
 RESTART_SECONDS = 10.0
 PROCESS = "apiserver"
-Task: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
-OnUnusable: TypeAlias = Callable[[UnusableStoreError], None]
+type Task = Callable[[], Coroutine[Any, Any, None]]
+type OnUnusable = Callable[[UnusableStoreError], None]
 log = get_logger(__name__)
 
 

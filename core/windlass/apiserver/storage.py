@@ -101,7 +101,7 @@ def local_backups(store: Store, options: ServerOptions, plugins: PluginManager, 
 
 def scheduled_backups(
     store: Store, options: ServerOptions, plugins: PluginManager, clock: Clock
-) -> "ScheduledBackups | None":
+) -> ScheduledBackups | None:
     """Return the configured backups, or None. Raises ConfigError."""
     table = plugins.section(SECTION).get("backup")
     if table is None:

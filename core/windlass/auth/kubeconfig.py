@@ -45,7 +45,7 @@ def write_kubeconfig(
 def _read(path: Path) -> Any:
     try:
         return yaml.safe_load(decode_text(path.read_bytes()))
-    except (FileNotFoundError, EncodingError, yaml.YAMLError):
+    except FileNotFoundError, EncodingError, yaml.YAMLError:
         return None
 
 

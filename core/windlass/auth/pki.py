@@ -354,7 +354,7 @@ def signing_request(directory: Path, name: str) -> bytes:
 def _has_issued(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(authority)  # the first CA of every cluster has the same name
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 

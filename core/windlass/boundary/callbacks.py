@@ -1,18 +1,16 @@
 """Guard the functions that a plugin gives to Windlass, which calls them later and from its own tasks."""
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from windlass.boundary.calls import CURRENT_CALL, Errors, PluginCallError
 from windlass.errors import ApiError, ConflictError, WindlassError
 
-P = ParamSpec("P")
-T = TypeVar("T")
 RECONCILE_ERRORS = Errors(expected=(ConflictError, PluginCallError), unchanged=(ApiError,))
 """A conflict only means that a cache is stale. A work queue reads the delay of a retry from other API errors."""
 
 
-def guarded_callback(name: str, function: Callable[P, T]) -> Callable[P, T]:
+def guarded_callback[**P, T](name: str, function: Callable[P, T]) -> Callable[P, T]:
     """Return a function inside the boundary of the plugin that runs now. Without one, return it unchanged."""
     registering = CURRENT_CALL.get()
     if registering is None:
@@ -26,7 +24,7 @@ def guarded_callback(name: str, function: Callable[P, T]) -> Callable[P, T]:
     return call
 
 
-def guarded_index(name: str, function: Callable[[Any], Iterable[T]]) -> Callable[[Any], Any]:
+def guarded_index[T](name: str, function: Callable[[Any], Iterable[T]]) -> Callable[[Any], Any]:
     """Like `guarded_callback`, for an index function. It leaves out the objects for which it fails.
 
     Informers are shared, so an exception would hide the object's change from all other controllers.

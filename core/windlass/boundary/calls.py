@@ -24,7 +24,7 @@ PLUGIN_FAILURES = Counter(
 SLOW_CALLS = Counter(
     "windlass_plugin_slow_calls", "Plugin calls that took longer than `plugins.slow_seconds`.", ["plugin", "hook"]
 )
-CURRENT_CALL: ContextVar["Call | None"] = ContextVar("plugin_call", default=None)
+CURRENT_CALL: ContextVar[Call | None] = ContextVar("plugin_call", default=None)
 """The call into a plugin that runs now, or that created the current task."""
 log = get_logger(__name__)
 
@@ -78,7 +78,7 @@ class Boundary:
         self.is_built_in = is_built_in
         self._on_failure = on_failure
 
-    def guard(self, call: str, errors: Errors = API_ERRORS, *, subject: str = "") -> "Call":
+    def guard(self, call: str, errors: Errors = API_ERRORS, *, subject: str = "") -> Call:
         """Return the context manager for one call, synchronous or awaited. It must not span a `yield`.
 
         `subject` names the object that the call is for. Its failure is forgotten when the call succeeds.

@@ -42,7 +42,7 @@ def _handle_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) 
 
 def _create_task(
     current: Callable[[], OnEscape | None], loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any
-) -> "asyncio.Task[Any]":
+) -> asyncio.Task[Any]:
     on_escape = current()
     if on_escape is not None and asyncio.iscoroutine(coroutine):
         coroutine = _Contained(coroutine, on_escape)

@@ -31,13 +31,13 @@ T = TypeVar("T")
 class Connection:
     """The kubeconfig context that a command uses."""
 
-    kubeconfig: "Kubeconfig"
+    kubeconfig: Kubeconfig
 
-    def run(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+    def run(self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Run a coroutine function with a client, and close the client. Its transport is an `HttpTransport`."""
         return _run_in_loop(work, self.kubeconfig.transport)
 
-    def run_light(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+    def run_light(self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run`, but starts faster, because it does not import aiohttp.
 
         The client has all verbs, watches and `open_channels`, also for several tasks at once. It does not limit the
@@ -49,7 +49,7 @@ class Connection:
             return self.run(work)
         return _run_in_loop(work, lambda: self.kubeconfig.light_transport(LoopWaiter()))
 
-    def run_without_loop(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+    def run_without_loop(self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run_blocking`, but does not import asyncio either. `work` may await only the client."""
         from windlass.client.client import Client  # noqa: PLC0415 - `get` needs none
 
@@ -57,7 +57,7 @@ class Connection:
             return self.run(work)
         return complete(work(Client(self.kubeconfig.reader)))
 
-    def run_blocking(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+    def run_blocking(self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run`, but starts faster, because it does not import aiohttp. Each request blocks all of `work`."""
         import asyncio  # noqa: PLC0415 - `get` needs no event loop
 
@@ -92,7 +92,7 @@ class Connection:
             raise error_of(response)
         try:
             return dict(orjson.loads(response.body))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise UnavailableError(
                 f"{self.kubeconfig.server}{path} did not return JSON; is it an API server?"
             ) from None
@@ -100,7 +100,7 @@ class Connection:
     def _get_through_proxy(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
         import asyncio  # noqa: PLC0415 - as in `run_blocking`
 
-        async def send(client: "Client") -> HttpResponse:
+        async def send(client: Client) -> HttpResponse:
             try:
                 return await asyncio.wait_for(client.transport.request(request), timeout_seconds)
             except TimeoutError as error:
@@ -109,7 +109,7 @@ class Connection:
         return self.run(send)
 
 
-def _run_in_loop(work: "Callable[[Client], Awaitable[T]]", create_transport: Callable[[], Transport]) -> T:
+def _run_in_loop[T](work: Callable[[Client], Awaitable[T]], create_transport: Callable[[], Transport]) -> T:
     import asyncio  # noqa: PLC0415 - `get` needs no event loop
 
     from windlass.client.client import Client  # noqa: PLC0415
@@ -124,7 +124,7 @@ def _run_in_loop(work: "Callable[[Client], Awaitable[T]]", create_transport: Cal
     return _outside_event_loop(lambda: asyncio.run(with_client()))
 
 
-def _outside_event_loop(function: Callable[[], T]) -> T:
+def _outside_event_loop[T](function: Callable[[], T]) -> T:
     """Call a function that starts an event loop. Loops cannot be nested, so inside one this takes a thread."""
     if not _is_in_event_loop():
         return function()

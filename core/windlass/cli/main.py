@@ -107,7 +107,7 @@ class WindlassGroup(click.Group):
         """List the commands by group."""
         overview.write_groups(formatter, self._visible(ctx))
 
-    def shell_complete(self, ctx: click.Context, incomplete: str) -> "list[CompletionItem]":
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
         """Complete a command or an option. Click's version would import every command that matches."""
         from click.shell_completion import CompletionItem  # noqa: PLC0415 - only a shell needs it
 
@@ -192,7 +192,7 @@ class WindlassGroup(click.Group):
     def _visible(self, ctx: click.Context) -> dict[str, Command]:
         return {name: command for name, command in self._all(ctx).items() if not getattr(command, "hidden", False)}
 
-    def _from_plugins(self, ctx: click.Context) -> "PluginCommands":
+    def _from_plugins(self, ctx: click.Context) -> PluginCommands:
         from windlass.cli.plugin_commands import PluginCommands  # noqa: PLC0415 - see the class docstring
 
         if COMMANDS not in ctx.meta:

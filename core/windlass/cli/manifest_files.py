@@ -139,7 +139,7 @@ def subdirectories(directory: Path) -> Iterator[Path]:
             yield from subdirectories(entry)
 
 
-def parse_files(files: Mapping[str, bytes]) -> "list[Manifest]":
+def parse_files(files: Mapping[str, bytes]) -> list[Manifest]:
     """Return the objects of manifest files. Raises BadRequestError."""
     from windlass.apimachinery.parsing.manifests import parse_manifests  # noqa: PLC0415 - usually the server parses them
     from windlass.apimachinery.parsing.yamlparse import Budget  # noqa: PLC0415

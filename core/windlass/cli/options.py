@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -11,12 +11,13 @@ from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.config import PLUGINS_DIRECTORY, PLUGINS_VARIABLE
 from windlass.config.option_files import use_as_defaults
 
-F = TypeVar("F", bound=Callable[..., Any])
 FILE = click.Path(path_type=Path, dir_okay=False)
 DIRECTORY = click.Path(path_type=Path, file_okay=False)
 
 
-def data_dir_option(function: F, on_choice: Callable[[click.Context, DataDir], None] | None = None) -> F:
+def data_dir_option[F: Callable[..., Any]](
+    function: F, on_choice: Callable[[click.Context, DataDir], None] | None = None
+) -> F:
     """Add `--data-dir`, given to the command as a DataDir. `on_choice` is called before the other options are read."""
 
     def choose(context: click.Context, _param: click.Parameter, value: Path) -> DataDir:
@@ -36,7 +37,7 @@ def data_dir_option(function: F, on_choice: Callable[[click.Context, DataDir], N
     )(function)
 
 
-def config_option(function: F, *, sets_options: bool = False) -> F:
+def config_option[F: Callable[..., Any]](function: F, *, sets_options: bool = False) -> F:
     """Add `--config` and `--plugins-dir`.
 
     With `sets_options`, the command's own section of the file sets its options.
@@ -59,7 +60,7 @@ def config_option(function: F, *, sets_options: bool = False) -> F:
     return plugins_dir_option(with_config)
 
 
-def plugins_dir_option(function: F) -> F:
+def plugins_dir_option[F: Callable[..., Any]](function: F) -> F:
     """Add `--plugins-dir`, for this process and those that it starts, unless the command has it already."""
     if any("--plugins-dir" in param.opts for param in getattr(function, "__click_params__", ())):
         return function
@@ -83,7 +84,7 @@ def _remember_directories(directories: Sequence[Path]) -> None:
         os.environ[PLUGINS_VARIABLE] = os.pathsep.join(str(directory.resolve()) for directory in directories)
 
 
-def log_level_option(function: F) -> F:
+def log_level_option[F: Callable[..., Any]](function: F) -> F:
     """Add `--log-level`. Its environment variable also applies to the processes that `windlass up` starts."""
     return click.option(
         "--log-level",

@@ -23,7 +23,7 @@ MAX_REPEATED_WARNINGS = 3
 """A dry run in a new namespace has the same warning for every object."""
 
 
-def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) -> None:
+def show_results(results: Sequence[ObjectResult], *, dry_run: bool = False) -> None:
     """Print results as `windlass apply` does. Raises ManifestError, with the hints, if an object failed."""
     from windlass.client.manifests import raise_for_failures  # noqa: PLC0415 - imports the client
 
@@ -43,7 +43,7 @@ def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) ->
 
 
 @contextmanager
-def json_output(results: "Sequence[ObjectResult]", *, dry_run: bool) -> Iterator[None]:
+def json_output(results: Sequence[ObjectResult], *, dry_run: bool) -> Iterator[None]:
     """Send a block's messages to stderr.
 
     Then print the results that it has collected, and its error, as one document.
@@ -61,7 +61,7 @@ def json_output(results: "Sequence[ObjectResult]", *, dry_run: bool) -> Iterator
         click.echo(json.dumps(outcome | {"dryRun": dry_run, "results": list(map(_as_json, results))}, indent=2))
 
 
-def _as_json(result: "ObjectResult") -> Obj:
+def _as_json(result: ObjectResult) -> Obj:
     return _present(
         apiVersion=result.resource.api_version,
         kind=result.kind,

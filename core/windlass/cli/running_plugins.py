@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from windlass.cli.local.status_report import StatusReport
     from windlass.client.client import Client
 
-T = TypeVar("T")
 RESPONSE_SECONDS = 5.0
 OLD_KUBELET_VERSION = "v1.32.0"
 """The `kubeletVersion` that agents of 0.1.0 report. Later ones append `+windlass.VERSION`."""
@@ -42,7 +41,7 @@ def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
     return []
 
 
-def read_cluster(data_dir: DataDir, kubeconfig: Path | None, read: "Callable[..., Awaitable[T]]") -> T | None:
+def read_cluster[T](data_dir: DataDir, kubeconfig: Path | None, read: Callable[..., Awaitable[T]]) -> T | None:
     """Call `read` with a client of that cluster, and on a joined machine with its `node`. None if there is none."""
     source = click.get_current_context().get_parameter_source("data_dir")
     if kubeconfig or (kubeconfig_variable() and source is not click.core.ParameterSource.COMMANDLINE):
@@ -55,7 +54,7 @@ def read_cluster(data_dir: DataDir, kubeconfig: Path | None, read: "Callable[...
     return None
 
 
-async def _read(client: "Client", node: str = "") -> list[Obj]:
+async def _read(client: Client, node: str = "") -> list[Obj]:
     """Return all reports, or only that of `node`, which may not list them."""
     async with asyncio.timeout(RESPONSE_SECONDS):
         if node:
@@ -139,7 +138,7 @@ def failure_rows(reports: Sequence[Obj], name: str) -> Iterator[tuple[str, str, 
                 yield process, failure.get("since", "-"), _one_line(describe_failure(failure))
 
 
-def add_to_status(report: "StatusReport", reports: Sequence[Obj]) -> None:
+def add_to_status(report: StatusReport, reports: Sequence[Obj]) -> None:
     """Add the plugins of each process, from their PluginReports."""
     found = list(rows(reports, wide=False))
     value = [{"process": process, "instances": instances, "summary": text} for process, instances, text in found]

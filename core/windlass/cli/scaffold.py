@@ -61,7 +61,7 @@ def git_user_name(directory: Path) -> str:
     command = ["git", "config", "--get", "user.name"]
     try:
         done = subprocess.run(command, cwd=existing, capture_output=True, check=False, timeout=GIT_TIMEOUT_SECONDS)  # noqa: S603
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return done.stdout.decode(errors="replace").strip()
 

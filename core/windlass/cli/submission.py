@@ -68,7 +68,7 @@ class Submission:
     """
 
     files: Mapping[str, bytes]
-    apply_set: "ApplySet | None"
+    apply_set: ApplySet | None
     namespace: str = ""
     needs_apply_set: str = ""
     """The option or format that relies on `apply_set`, for an error message, or ''."""

@@ -74,7 +74,7 @@ class _Filter:
         self.write("".join(lines))
 
     @cached_property
-    def buffer(self) -> "BinaryIO | _ByteFilter":
+    def buffer(self) -> BinaryIO | _ByteFilter:
         """The binary stream. A pipe or a file gets bytes unchanged."""
         return _ByteFilter(self) if self.unfiltered.isatty() else self.unfiltered.buffer
 

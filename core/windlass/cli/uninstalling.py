@@ -86,7 +86,7 @@ def find_obstacles(
     if not (own or others):
         return found
 
-    async def check(client: "Client") -> list[str]:
+    async def check(client: Client) -> list[str]:
         return [*await with_objects(client, own), *await objects_needing(client, others, names)]
 
     try:
@@ -173,7 +173,7 @@ def find_leftovers(manager: PluginManager, names: Collection[str], data_dir: Dat
     return found
 
 
-async def with_objects(client: "Client", resources: Sequence[Resource]) -> list[str]:
+async def with_objects(client: Client, resources: Sequence[Resource]) -> list[str]:
     """Return an obstacle for each resource that has objects."""
     found = []
     for resource in resources:
@@ -185,7 +185,7 @@ async def with_objects(client: "Client", resources: Sequence[Resource]) -> list[
     return found
 
 
-async def objects_needing(client: "Client", resources: Sequence[Resource], names: Collection[str]) -> list[str]:
+async def objects_needing(client: Client, resources: Sequence[Resource], names: Collection[str]) -> list[str]:
     """Return an obstacle for each resource with objects that need one of these plugins."""
     found = []
     for resource in resources:

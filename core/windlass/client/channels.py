@@ -24,7 +24,7 @@ NO_UPGRADE = "Upgrade request required"
 
 @runtime_checkable
 class _OpensWebSockets(Protocol):
-    def websocket(self, request: HttpRequest, protocols: Sequence[str]) -> "AbstractAsyncContextManager[Socket]": ...
+    def websocket(self, request: HttpRequest, protocols: Sequence[str]) -> AbstractAsyncContextManager[Socket]: ...
 
 
 def can_open_channels(client: Client) -> bool:
@@ -35,7 +35,7 @@ def can_open_channels(client: Client) -> bool:
 class Channels:
     """The numbered byte streams of an exec or port-forward session."""
 
-    def __init__(self, socket: "Socket") -> None:
+    def __init__(self, socket: Socket) -> None:
         self._socket = socket
         self._is_closed = False
         self.was_cut = False

@@ -89,7 +89,7 @@ class Client:
         self.user_agent = user_agent
         self.fence = fence
 
-    def fenced(self, fence: Fence) -> "Client":
+    def fenced(self, fence: Fence) -> Client:
         """Return a client on the same transport whose writes carry the fence."""
         return Client(self.transport, user_agent=self.user_agent, fence=fence)
 
@@ -138,7 +138,7 @@ class Client:
     @overload
     async def list(
         self, resource: Resource[ObjectT], namespace: str = "", **options: Unpack[_ListOptions]
-    ) -> "ObjectList[ObjectT]": ...
+    ) -> ObjectList[ObjectT]: ...
 
     async def list(  # noqa: PLR0913 - the options of the API's list, each by keyword
         self,
@@ -174,8 +174,8 @@ class Client:
         timeout_seconds: int = 0,
         allow_bookmarks: bool = True,
         metadata_only: bool = False,
-        parser: "SharingParser | None" = None,
-    ) -> AsyncGenerator[WatchEvent[ObjectT], None]:
+        parser: SharingParser | None = None,
+    ) -> AsyncGenerator[WatchEvent[ObjectT]]:
         """Yield events until the server ends the watch. Raises GoneError if the resource version is too old.
 
         With a `parser`, which informers use, objects share equal parts and have no managed fields, so they parse
@@ -401,7 +401,7 @@ def list_pages(client: Client, resource: Resource, namespace: str = "", **option
 @overload
 def list_pages(
     client: Client, resource: Resource[ObjectT], namespace: str = "", **options: Any
-) -> "AsyncIterator[ObjectList[ObjectT]]": ...
+) -> AsyncIterator[ObjectList[ObjectT]]: ...
 
 
 async def list_pages(
@@ -474,7 +474,7 @@ async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
             raise UnavailableError("a line in the watch stream exceeds the maximum object size")
 
 
-def _events(lines: Sequence[bytes], parser: "SharingParser | None") -> Iterator[WatchEvent[Any]]:
+def _events(lines: Sequence[bytes], parser: SharingParser | None) -> Iterator[WatchEvent[Any]]:
     """Parse all lines before yielding any event (see `windlass.aio.yield_to_loop`). Errors are raised in order."""
     events: list[WatchEvent] = []
     try:
@@ -485,7 +485,7 @@ def _events(lines: Sequence[bytes], parser: "SharingParser | None") -> Iterator[
     yield from events
 
 
-def _bare_event(line: bytes, parser: "SharingParser") -> WatchEvent:
+def _bare_event(line: bytes, parser: SharingParser) -> WatchEvent:
     """Read an event without its object's managed fields."""
     begin = _EVENT.match(line)
     if begin is not None and line.endswith(b"}\n"):

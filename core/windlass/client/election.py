@@ -49,7 +49,7 @@ class ElectionTiming:
     retry_seconds: float = 2.0
 
     @classmethod
-    def of_lease(cls, seconds: float) -> "ElectionTiming":
+    def of_lease(cls, seconds: float) -> ElectionTiming:
         """Return the timing for a Lease of that length, in the usual proportions."""
         return cls(seconds, seconds * 2 / 3, seconds * 2 / 15)
 
@@ -161,7 +161,7 @@ class LeaderElector:
         if _is_extended(lease) and not self._is_abandoned(lease["spec"]):
             try:
                 lease = await self._shorten(lease)
-            except (ConflictError, NotFoundError):
+            except ConflictError, NotFoundError:
                 return None
         spec = lease.get("spec") or {}
         if not self._is_free(spec):
@@ -175,7 +175,7 @@ class LeaderElector:
         }
         try:
             return await self._client.update(LEASES, {**lease, "spec": taken})
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return None
 
     async def _shorten(self, lease: Obj) -> Obj:

@@ -150,7 +150,7 @@ class Kubeconfig:
     def _shared_tls(self) -> Reloader[ssl.SSLContext] | None:
         return self._reloader()
 
-    def transport(self) -> "HttpTransport":
+    def transport(self) -> HttpTransport:
         """Return a transport that authenticates as the context's user. It picks up changed certificates."""
         from windlass.client.transport import HttpTransport  # noqa: PLC0415 - `reader` does not need aiohttp
 
@@ -173,7 +173,7 @@ class Kubeconfig:
         with self._checking(f"user {self._context.get('user')!r}"):
             return fields.one_line({"token": token}, "token")
 
-    def _plugin(self, user: _Entry) -> "ExecPlugin | None":
+    def _plugin(self, user: _Entry) -> ExecPlugin | None:
         """As in kubectl, a token or a certificate in the file takes precedence."""
         if user.settings.get("exec") is None or self.token or user.text("client-certificate"):
             return None
@@ -231,7 +231,7 @@ class Kubeconfig:
         return context
 
 
-def load_kubeconfig(path: str | os.PathLike[str], context: str = "") -> "HttpTransport":
+def load_kubeconfig(path: str | os.PathLike[str], context: str = "") -> HttpTransport:
     """Return the transport that a kubeconfig's current (or named) context describes. Raises ConfigError."""
     return Kubeconfig([Path(path)], context).transport()
 

@@ -151,7 +151,7 @@ async def _send(client: Client, method: str, files: Files, params: Mapping[str, 
     try:
         summary = orjson.loads(response.body)
         entries = summary["results"]
-    except (orjson.JSONDecodeError, KeyError, TypeError):
+    except orjson.JSONDecodeError, KeyError, TypeError:
         if response.status == 404:
             raise NotFoundError(
                 f"the server does not serve {PATH}: its plugin windlass-api-manifests is not loaded, or it is not "

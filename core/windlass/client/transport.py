@@ -276,7 +276,7 @@ class HttpTransport:
         self._sockets.add(opened)
         return opened
 
-    def copy(self) -> "HttpTransport":
+    def copy(self) -> HttpTransport:
         """Return a transport with the same server and credentials, and its own connections."""
         other = HttpTransport(self.server, self._ssl, self._token, options=self._options)
         other.reloader = self.reloader
@@ -284,7 +284,7 @@ class HttpTransport:
         other.max_requests = self.max_requests
         return other
 
-    def reserved(self) -> "HttpTransport":
+    def reserved(self) -> HttpTransport:
         """Return a transport for requests that must not wait behind this one's, such as the renewal of a Lease.
 
         It has its own connections, and follows `switch` and `close`. `request` uses it for Leases and Nodes' status.

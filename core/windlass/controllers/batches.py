@@ -1,13 +1,12 @@
 """Support for large workloads: slow-start batches for writes, and threads for plans."""
 
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from typing import TypeVar, TypeVarTuple
+from typing import TypeVarTuple
 
 from windlass.aio import every, offload, yield_to_loop
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError
 
-T = TypeVar("T")
 Args = TypeVarTuple("Args")
 MAX_CONCURRENT_WRITES = 32
 """The maximum number of concurrent writes. Each needs a connection, and one loop iteration handles all responses."""
@@ -17,7 +16,7 @@ POD_COST = 20
 """The cost of a step that a controller takes for each pod, for `slices`."""
 
 
-async def compute(plan: Callable[[*Args], T], *args: *Args) -> T:
+async def compute[*Args, T](plan: Callable[[*Args], T], *args: *Args) -> T:
     """Call a pure function, in a thread if the lists among its arguments are long enough to block the event loop."""
     return await offload(plan, *args, when=sum(len(arg) for arg in args if isinstance(arg, list)) > MANY_OBJECTS)
 
@@ -30,7 +29,9 @@ async def free(responses: list[Obj]) -> None:
     responses.clear()
 
 
-async def slow_start(items: Sequence[T], act: Callable[[T], Awaitable[object]], *, first: int = 1) -> ApiError | None:
+async def slow_start[T](
+    items: Sequence[T], act: Callable[[T], Awaitable[object]], *, first: int = 1
+) -> ApiError | None:
     """Act on items in batches of 1, 2, 4, ..., so that one rejection does not become five hundred.
 
     Stop after the first batch in which a request is rejected, and return that error.

@@ -40,7 +40,7 @@ class ManagerConfig:
     timing: ElectionTiming = field(default_factory=ElectionTiming)
     root_ca: str = ""
     metrics_sources: Mapping[str, MetricsSource] = field(default_factory=dict)
-    challenge_solvers: "Mapping[str, ChallengeSolver]" = field(default_factory=dict)
+    challenge_solvers: Mapping[str, ChallengeSolver] = field(default_factory=dict)
 
 
 class Manager:

@@ -86,7 +86,7 @@ async def _page_for(handlers: Mapping[str, Handler], head: bytes) -> Page:
         method, target, _version = request.readline().decode("ascii").split()
         path = urlsplit(target).path
         headers = parse_headers(request)
-    except (ValueError, HTTPException):
+    except ValueError, HTTPException:
         return _error_page(HTTPStatus.BAD_REQUEST)
     if path not in handlers:
         return _error_page(HTTPStatus.NOT_FOUND)

@@ -56,6 +56,6 @@ def former_of(obj: Obj, mark: str) -> Obj | None:
     try:
         content, labels = json.loads(state)
         former = {**content, "apiVersion": obj["apiVersion"], "metadata": {**identity, "labels": labels}}
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
     return former if digest_of(former) == digest else None

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from windlass.apimachinery.scheme import KindDefinition, Resource
 from windlass.apimachinery.types import Obj, ObjView
@@ -31,7 +31,7 @@ class ServerContext(Protocol):
     """Reads the server's cache without waiting. The cache can lag behind the store."""
 
     @property
-    def client(self) -> "Client":
+    def client(self) -> Client:
         """An in-process client with an administrator's permissions. Use it only after `build` has returned."""
         ...
 
@@ -44,7 +44,7 @@ class ServerContext(Protocol):
         """Raise ForbiddenError unless the cluster's authorizers allow an action."""
         ...
 
-    def peers(self) -> AbstractAsyncContextManager[Mapping[str, "Transport"]]:
+    def peers(self) -> AbstractAsyncContextManager[Mapping[str, Transport]]:
         """Yield transports to the other running API servers, by URL. They have an administrator's permissions."""
         ...
 
@@ -54,7 +54,7 @@ class ServerContext(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class ServerRegistration(Generic[T]):
+class ServerRegistration[T]:
     """A named part of the API server. `build` receives a `ServerContext`, and may return None if it is not needed.
 
     `requires` names the plugins and registrations that it needs, such as `kinds/Pod`. Without one of them it is left
@@ -90,7 +90,7 @@ class ResourceRequest:
     """Append to it to send the client a warning."""
 
     @property
-    def client(self) -> "Client":
+    def client(self) -> Client:
         """An in-process client with the permissions of `user`."""
         client: Client = self.http.context.client
         return client

@@ -88,7 +88,7 @@ class StoreContext(DriverContext):
 class AuthenticatorContext(DriverContext):
     """The context of `register_authenticators`."""
 
-    reader: "ObjectReader"
+    reader: ObjectReader
     """Reads the server's cache without waiting."""
     clock: Clock
     pki_dir: Path
@@ -104,7 +104,7 @@ class HttpContext(DriverContext):
     """The context of `register_routes` and `register_middleware`."""
 
     clock: Clock
-    metrics: "CollectorRegistry"
+    metrics: CollectorRegistry
     """The `prometheus_client` registry behind `/metrics`."""
     resources: frozenset[tuple[str, str, str]] = frozenset()
     """The `(group, version, plural)` of every served kind except custom resources, to keep labels finite."""
@@ -116,7 +116,7 @@ class HttpContext(DriverContext):
 class SchedulerContext(DriverContext):
     """The context of `register_schedulers`."""
 
-    scheduler_plugins: "Sequence[SchedulerPluginRegistration]" = ()
+    scheduler_plugins: Sequence[SchedulerPluginRegistration] = ()
     """The results of `register_scheduler_plugins`."""
     report: Callable[[str], None] | None = None
     """Set under `windlass plugins check`. Call it with each mistake in the scheduler's configuration."""
@@ -126,7 +126,7 @@ class SchedulerContext(DriverContext):
 class MetricsContext(DriverContext):
     """The context of `register_metrics_sources`."""
 
-    client: "Client"
+    client: Client
     """An API client with the manager's permissions."""
     clock: Clock
 
@@ -135,7 +135,7 @@ class MetricsContext(DriverContext):
 class SolverContext(DriverContext):
     """The context of `register_challenge_solvers`."""
 
-    client: "Client"
+    client: Client
     """An API client with the manager's permissions."""
     clock: Clock
 

@@ -31,13 +31,13 @@ class FormatRequest:
     """True in the `windlass` command. Otherwise the format must read no file and no environment variable."""
     is_deletion: bool = False
     """If true, and the result has an `apply_set`, its objects are not used."""
-    client: "Client | None" = None
+    client: Client | None = None
     """The user's client. None in the API server, for a deletion, and for `--print` without a kubeconfig."""
     may_write: bool = False
     """True if a command is about to apply the objects. Only then may the format upload what they need."""
     report: Callable[[str], None] = lambda _line: None
     """Shows a line of progress to the user of the command."""
-    apply_set: "ApplySet | None" = None
+    apply_set: ApplySet | None = None
     """The command's options for the ApplySet, for a dry run before an upload.
 
     Its name is '' unless the user gave one.

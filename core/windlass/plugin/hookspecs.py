@@ -416,7 +416,7 @@ def register_restore_rules() -> Sequence[RestoreRules]:
 
 
 @hookspec
-def register_commands() -> "Sequence[click.Command | CommandRegistration]":
+def register_commands() -> Sequence[click.Command | CommandRegistration]:
     """Return commands for `windlass`. See docs/extend/plugins.md for their options and for names that are taken.
 
     Built-in: `windlass_cluster.plugin`, `windlass_hostagent.plugin`.
@@ -424,7 +424,7 @@ def register_commands() -> "Sequence[click.Command | CommandRegistration]":
 
 
 @hookspec
-def register_config_schema() -> "Mapping[str, Any]":
+def register_config_schema() -> Mapping[str, Any]:
     """Return `{"section": NAME, "schema": SchemaClass}`. Runs in every process.
 
     That marshmallow schema validates `[plugins.config.NAME]`. An unknown key is an error that names the plugin.
@@ -434,7 +434,7 @@ def register_config_schema() -> "Mapping[str, Any]":
 
 
 @hookspec
-def on_startup(process: str, client: "Client | None" = None, config: Mapping[str, Any] | None = None) -> None:
+def on_startup(process: str, client: Client | None = None, config: Mapping[str, Any] | None = None) -> None:
     """Notify that a process (`apiserver`, `manager`, `hostagent`) has started.
 
     `config` is the plugin's section. `client` has the process's permissions: an administrator's, or a node's in the

@@ -35,7 +35,7 @@ class WorkerNode(Protocol):
     """What the agent offers to a worker. `client` has the node's permissions. Do not modify the pods."""
 
     name: str
-    client: "Client"
+    client: Client
     clock: Clock
 
     def pods(self) -> Sequence[Obj]:
@@ -60,9 +60,7 @@ class WorkerNode(Protocol):
         """
         ...
 
-    async def exec(
-        self, pod: ObjView, container: str, command: Sequence[str], *, timeout_seconds: float
-    ) -> "ExecResult":
+    async def exec(self, pod: ObjView, container: str, command: Sequence[str], *, timeout_seconds: float) -> ExecResult:
         """Run a command in a running container. Raises RuntimeDriverError, and ExecTimeoutError after killing it."""
         ...
 

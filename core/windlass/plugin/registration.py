@@ -1,9 +1,10 @@
 """A named driver or command, as `register_*` hooks return it."""
 
-import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
+
+from windlass.signatures import signature_of
 
 CommandGroup = Literal["applications", "cluster", "plugins", "daemons"]
 
@@ -73,10 +74,10 @@ def builder_of(registration: object) -> Any:
 def _declared_context(build: Callable[..., Any]) -> type | None:
     """Return the context type with which a builder's parameter is annotated, also as a string."""
     try:
-        annotation = next(iter(inspect.signature(build).parameters.values())).annotation
-    except (StopIteration, TypeError, ValueError, NameError):  # no parameter, or a signature that cannot be read
+        annotation = next(iter(signature_of(build).parameters.values())).annotation
+    except StopIteration, TypeError, ValueError:  # no parameter, or a signature that cannot be read
         return None
-    name = str(getattr(annotation, "__name__", annotation)).rpartition(".")[2]
+    name = str(getattr(annotation, "__forward_arg__", getattr(annotation, "__name__", annotation))).rpartition(".")[2]
     if not name.endswith("Context"):
         return None
     from windlass.plugin import contexts  # noqa: PLC0415 - every command imports this module

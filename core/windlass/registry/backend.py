@@ -31,23 +31,23 @@ PARSE_COST = 20
 
 
 @bounded_cache(256, max_bytes=16 << 20, size_of=lambda obj: len(orjson.dumps(obj)) * PARSED_JSON)
-def _parsed(cached: "CachedObject") -> Mapping[str, Any]:
+def _parsed(cached: CachedObject) -> Mapping[str, Any]:
     """Parse an object that most creates read, and cache the result. Callers never modify what a reader returns."""
     return cached.bare
 
 
-def _all_parsed(cache: "KindCache", _changes: int) -> Sequence[Mapping[str, Any]]:
+def _all_parsed(cache: KindCache, _changes: int) -> Sequence[Mapping[str, Any]]:
     return tuple(cached.bare for cached in on_loop(cache.select))
 
 
-def _bare(cached: "CachedObject") -> Mapping[str, Any]:
+def _bare(cached: CachedObject) -> Mapping[str, Any]:
     return cached.bare
 
 
 class _LazilyParsed(Sequence[Mapping[str, Any]]):
     """Cached objects that are parsed on access, because a search often stops at the first match."""
 
-    def __init__(self, found: "Sequence[CachedObject]", parse: "Callable[[CachedObject], Mapping[str, Any]]") -> None:
+    def __init__(self, found: Sequence[CachedObject], parse: Callable[[CachedObject], Mapping[str, Any]]) -> None:
         self._found = found
         self._parse = parse
 
@@ -64,13 +64,13 @@ class _LazilyParsed(Sequence[Mapping[str, Any]]):
 class CacheReader:
     """Synchronous reads of the caches, for authorizers and admission. Offloaded code may call `get` and `list`."""
 
-    def __init__(self, cache: "WatchCache", scheme: Scheme) -> None:
+    def __init__(self, cache: WatchCache, scheme: Scheme) -> None:
         self._cache = cache
         self._scheme = scheme
         self._cache_of = transient(lru_cache(KNOWN_RESOURCES)(self._find))
         self._all_parsed = transient(lru_cache(PARSED_COLLECTIONS)(_all_parsed))
 
-    def _find(self, resource: str, _scheme_revision: int) -> "tuple[KindCache | None, Strategy]":
+    def _find(self, resource: str, _scheme_revision: int) -> tuple[KindCache | None, Strategy]:
         kind = self._scheme.by_name.get(resource)
         if kind is None:
             return None, Strategy()
@@ -129,14 +129,14 @@ class Backend:
     """
 
     store: Store
-    cache: "WatchCache"
+    cache: WatchCache
     scheme: Scheme
     clock: Clock
     admission: AdmissionChain
     reader: ObjectReader
     barrier_timeout_seconds: float = 10.0
     access: AuthorizerChain | None = None
-    writer_checks: dict[str, "WriterCheck"] = field(default_factory=dict)
+    writer_checks: dict[str, WriterCheck] = field(default_factory=dict)
     """By API group."""
     wrappers: CommitWrappers = field(default_factory=CommitWrappers)
 

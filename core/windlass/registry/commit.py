@@ -87,19 +87,19 @@ def _to_store(new: Envelope, write: Write) -> Envelope:
     return new if write.new is new.obj else new.with_obj(write.new)
 
 
-def _wrapped(wrappers: Sequence[CommitWrapper], write: PendingWrite, commit: Commit[T]) -> Awaitable[T]:
+def _wrapped[T](wrappers: Sequence[CommitWrapper], write: PendingWrite, commit: Commit[T]) -> Awaitable[T]:
     """Commit inside the wrappers, outermost first. Most skip most writes, and those cost no coroutine."""
     if wrappers and not write.backend.cache.is_synced:  # it may lack what they enforce, such as quotas
         return _after_barrier(wrappers, write, commit)
     return _inside(iter(wrappers), write, commit)
 
 
-async def _after_barrier(wrappers: Sequence[CommitWrapper], write: PendingWrite, commit: Commit[T]) -> T:
+async def _after_barrier[T](wrappers: Sequence[CommitWrapper], write: PendingWrite, commit: Commit[T]) -> T:
     await write.backend.cache.read_barrier(write.backend.barrier_timeout_seconds)
     return await _inside(iter(wrappers), write, commit)
 
 
-def _inside(remaining: Iterator[CommitWrapper], write: PendingWrite, commit: Commit[T]) -> Awaitable[T]:
+def _inside[T](remaining: Iterator[CommitWrapper], write: PendingWrite, commit: Commit[T]) -> Awaitable[T]:
     for wrapper in remaining:
         manager = wrapper.wrap(write)
         if manager is not None:
@@ -107,7 +107,7 @@ def _inside(remaining: Iterator[CommitWrapper], write: PendingWrite, commit: Com
     return commit()
 
 
-async def _entered(manager: AbstractAsyncContextManager[object], commit: Commit[T]) -> T:
+async def _entered[T](manager: AbstractAsyncContextManager[object], commit: Commit[T]) -> T:
     async with manager:
         return await commit()
     raise AssertionError(f"{manager!r} has suppressed the error of a commit")

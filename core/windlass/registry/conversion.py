@@ -7,7 +7,7 @@ runs them again, so that neither the event loop nor a thread waits for it.
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any
 
 import orjson
 
@@ -19,7 +19,6 @@ from windlass.registry.plugin_kinds import add_defaults
 
 MAX_CONVERSIONS = 256
 """Ends a step that needs other objects each time it runs."""
-T = TypeVar("T")
 _RESULTS: ContextVar[Mapping[bytes, list[Obj] | ApiError]] = ContextVar("conversions")
 
 
@@ -62,7 +61,7 @@ def convert_now(objects: Sequence[Obj], source: KindDefinition | None, target: K
     return [deep_copy_json(obj) for obj in result]
 
 
-async def with_conversions(step: Callable[[], Awaitable[T]]) -> T:
+async def with_conversions[T](step: Callable[[], Awaitable[T]]) -> T:
     """Run a step until it has all the results that it requests from `convert_now`."""
     results: dict[bytes, list[Obj] | ApiError] = {}
     token = _RESULTS.set(results)

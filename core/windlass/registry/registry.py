@@ -33,7 +33,7 @@ class Registry:
         self.backend = backend
         self._lister = reading.Lister(kind, backend, snapshots)
 
-    async def get(self, namespace: str, name: str, *, resource_version: str = "") -> "CachedObject":
+    async def get(self, namespace: str, name: str, *, resource_version: str = "") -> CachedObject:
         """Return one object as cached: encoded bytes, parsed on demand. Never mutate it."""
         if resource_version or not self.backend.cache.is_current:
             await reading.wait_for_version(self.backend, resource_version)

@@ -128,7 +128,7 @@ class Acceptor:
         for _ in range(CHECKED_AT_ONCE):
             try:
                 connection, address = listener.accept()
-            except (BlockingIOError, ConnectionAbortedError):
+            except BlockingIOError, ConnectionAbortedError:
                 return
             except OSError as error:
                 limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]

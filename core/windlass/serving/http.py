@@ -53,7 +53,7 @@ class Exchange(RequestResponseCycle):
 
     task: asyncio.Task[None]
 
-    def __init__(self, connection: "PeerCertificateProtocol", *, keep_alive: bool) -> None:
+    def __init__(self, connection: PeerCertificateProtocol, *, keep_alive: bool) -> None:
         # Positional, because twelve keywords cost a percent of a GET.
         super().__init__(
             connection.scope,
@@ -353,7 +353,7 @@ class PeerCertificateProtocol(HttpToolsProtocol):
             self.transport.abort()
 
 
-def websocket_protocol(**arguments: Any) -> "PeerWebSocketProtocol":
+def websocket_protocol(**arguments: Any) -> PeerWebSocketProtocol:
     """Build the protocol of an upgraded connection, for uvicorn's setting `ws`."""
     from windlass.serving.websocket_protocol import PeerWebSocketProtocol  # noqa: PLC0415 - many servers never need it
 

@@ -40,7 +40,7 @@ LOG_INTERVAL_SECONDS = 10.0
 log = get_logger(__name__)
 
 
-def link_of(scope: Mapping[str, Any]) -> "Link | None":
+def link_of(scope: Mapping[str, Any]) -> Link | None:
     """Return the connection of a request. One from within the process has none."""
     extensions = scope.get("extensions")
     return extensions.get(LINK) if extensions else None
@@ -59,12 +59,12 @@ class Roster:
         self.count = 0
         self.by_owner: dict[str, dict[Link, None]] = {}
 
-    def add(self, link: "Link") -> None:
+    def add(self, link: Link) -> None:
         """Add a connection."""
         self.by_owner.setdefault(link.owner, {})[link] = None
         self.count += 1
 
-    def remove(self, link: "Link") -> None:
+    def remove(self, link: Link) -> None:
         """Remove a connection."""
         links = self.by_owner[link.owner]
         del links[link]
@@ -104,7 +104,7 @@ class Links:
             self.warn(f"too_many_{roster.name}_connections", limit=roster.limit, client=owner, connections=len(links))
             next(iter(links)).abort()
 
-    def count_bytes(self, link: "Link", size: int) -> None:
+    def count_bytes(self, link: Link, size: int) -> None:
         """Record how much a connection has in its buffers."""
         change = size - self._buffered.pop(link, 0)
         if size:

@@ -53,6 +53,6 @@ def close_when_sent(transport: asyncio.Transport) -> None:
 def _unacknowledged_bytes(transport: asyncio.Transport) -> int:
     try:
         result = fcntl.ioctl(transport.get_extra_info("socket").fileno(), termios.TIOCOUTQ, bytes(4))
-    except (OSError, ValueError):  # only Linux reports it, and only for an open socket
+    except OSError, ValueError:  # only Linux reports it, and only for an open socket
         return 0
     return int(struct.unpack("i", result)[0])

@@ -97,7 +97,7 @@ def bearer_token(offered: Sequence[str]) -> str:
         return ""
     try:
         return base64.b64decode(found[0] + "=" * (-len(found[0]) % 4), altchars=b"-_", validate=True).decode("ascii")
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise UnauthorizedError("Unauthorized") from None
 
 
@@ -161,7 +161,7 @@ class WebSocketPeer:
         try:
             async with asyncio.timeout(None if code == NORMAL else FAILED_CLOSE_SECONDS):
                 await self._send({"type": "websocket.close", "code": code, "reason": short})
-        except (OSError, RuntimeError):  # the client disconnected at the same moment, or does not read
+        except OSError, RuntimeError:  # the client disconnected at the same moment, or does not read
             return
 
     async def ping(self) -> None:

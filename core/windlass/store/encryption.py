@@ -40,7 +40,7 @@ class Cipher:
         self._credentials = credentials
 
     @cached_property
-    def _aead(self) -> "AESGCM":
+    def _aead(self) -> AESGCM:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # noqa: PLC0415 - a store without Secrets needs none
 
         return AESGCM(hashlib.blake2b(self._credentials.encode(), digest_size=32, person=b"windlass secrets").digest())

@@ -27,7 +27,7 @@ class EnsembleMetrics(Collector):
             if self.path is None or time.time() - self.path.stat().st_mtime > STALE_SECONDS:
                 return
             health = json.loads(self.path.read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return
         serving = GaugeMetricFamily(
             "windlass_zookeeper_member_serving",

@@ -117,7 +117,7 @@ class PrivateDockerd:
 
     @classmethod
     @contextmanager
-    def temporary(cls, *, separate_containerd: bool = False, options: Sequence[str] = ()) -> "Iterator[PrivateDockerd]":
+    def temporary(cls, *, separate_containerd: bool = False, options: Sequence[str] = ()) -> Iterator[PrivateDockerd]:
         """Run a daemon for the duration of the context, and clean up afterwards."""
         root = Path(tempfile.mkdtemp(prefix="wd-", dir=staging_directory()))
         daemon = cls(root, separate_containerd, options)
@@ -177,7 +177,7 @@ class PrivateDockerd:
             time.sleep(0.05)
         return address
 
-    def _docker(self, *arguments: str, stdin: bytes | None = None) -> "subprocess.CompletedProcess[bytes]":
+    def _docker(self, *arguments: str, stdin: bytes | None = None) -> subprocess.CompletedProcess[bytes]:
         command = ["docker", "-H", self.endpoint, *arguments]
         return subprocess.run(command, input=stdin, capture_output=True, check=False, timeout=60)  # noqa: S603
 

@@ -51,7 +51,7 @@ class Server:
     directory: Path
     client_port: int
     heap_mb: int = 64
-    process: "subprocess.Popen[bytes] | None" = field(default=None)
+    process: subprocess.Popen[bytes] | None = field(default=None)
 
     @property
     def host(self) -> str:

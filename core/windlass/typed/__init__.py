@@ -18,8 +18,9 @@ from windlass.apimachinery.types import ObjectT as ObjectT
 from windlass.typed.built_in import *  # noqa: F403 - several hundred generated names
 
 if TYPE_CHECKING:
+    from typing import ReadOnly as ReadOnly
+
     import marshmallow
-    from typing_extensions import ReadOnly as ReadOnly
 
     from windlass.apimachinery.scheme import KindDefinition
 else:
@@ -39,7 +40,7 @@ def mutable_copy(obj: ObjView) -> Obj:
     return copied
 
 
-def generate_types(*kinds: "KindDefinition | type[marshmallow.Schema]") -> str:
+def generate_types(*kinds: KindDefinition | type[marshmallow.Schema]) -> str:
     """Return the source of a module with the types of a plugin's kinds, as `python -m windlass.typed` writes it.
 
     Each type is named after its schema. Only a `KindDefinition` states whether the objects always have a namespace.

@@ -1,9 +1,7 @@
 # Generated from the schemas by `python -m tests.meta.typed_objects`. Do not edit.
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, NotRequired
-
-from typing_extensions import ReadOnly, TypedDict
+from typing import Any, Literal, NotRequired, ReadOnly, TypedDict
 
 from windlass.apimachinery.scheme import Resource
 

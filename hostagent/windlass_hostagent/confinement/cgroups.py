@@ -22,7 +22,7 @@ class PodCgroup:
     is_unified: bool
 
     @classmethod
-    def find(cls, root: Path, parent: str) -> "PodCgroup | None":
+    def find(cls, root: Path, parent: str) -> PodCgroup | None:
         """Return the cgroup that a runtime has created for a `cgroup_parent`, by its files or through systemd."""
         is_unified = (root / "cgroup.controllers").exists()
         for path in (parent.strip("/"), "/".join(slice_names(parent))) if parent else ():

@@ -1,13 +1,12 @@
 """Calls a device driver inside its plugin's boundary, with a deadline."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import RuntimeDriverError, WindlassError
 from windlass.boundary.calls import Errors, PluginCallError
 from windlass_hostagent.extensions import Extension, raised_by_plugin
 
-T = TypeVar("T")
 CALL_SECONDS = 10.0
 PRE_START_SECONDS = 30.0
 """The kubelet's timeout for PreStartContainer."""
@@ -30,7 +29,7 @@ class CallError(RuntimeDriverError):
             self._calls.record(self._method, str(self), self.__cause__)
 
 
-async def call(
+async def call[T](
     extension: Extension[Any],
     method: str,
     work: Callable[[], Awaitable[T]],

@@ -121,7 +121,7 @@ class Inventory:
         for resource, owner in self.owners.items():
             unhealthy = [device for device in self.devices[resource].values() if not device.healthy]
             if unhealthy and owner.name not in failures:
-                names = ", ".join(map(_describe, unhealthy[:MAX_NAMED], [DeviceInfo(""), *unhealthy]))
+                names = ", ".join(map(_describe, unhealthy[:MAX_NAMED], [DeviceInfo(""), *unhealthy], strict=False))
                 if len(unhealthy) > MAX_NAMED:
                     names += f" and {len(unhealthy) - MAX_NAMED} more"
                 found.append(("DevicesUnhealthy", f"These devices of {resource} are not allocated: {names}."))

@@ -11,7 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import Obj, RuntimeDriverError
 from windlass.logs import get_logger
@@ -36,7 +36,6 @@ from windlass_hostagent.extensions import Extension
 from windlass_kinds.core.v1.nodes.devices import WHOLE_DEVICE
 from windlass_kinds.rules.extended_resources import extended_claim_mappings
 
-T = TypeVar("T")
 WAITING_REASON = "CreateContainerConfigError"
 """The worker retries this reason every few seconds, without back-off."""
 log = get_logger(__name__)
@@ -292,7 +291,7 @@ async def _allocation(driver: DeviceDriver, resource: str, ids: Sequence[str]) -
     return found
 
 
-async def _call(
+async def _call[T](
     owner: Extension[DeviceDriver], method: str, work: Callable[[], Awaitable[T]], seconds: float | None = None
 ) -> T:
     try:

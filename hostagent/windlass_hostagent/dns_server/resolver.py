@@ -124,7 +124,7 @@ class Resolver:
 
     # -- the zone; every function returns (records, additional), None when the name does not exist
 
-    def _records(self, name: Labels, rest: Labels) -> "_Found":
+    def _records(self, name: Labels, rest: Labels) -> _Found:
         servers = self.zone.servers
         match rest:
             case ():
@@ -150,7 +150,7 @@ class Resolver:
         ttl = self.zone.ttl
         return Record(self._origin, "SOA", (f"ns.dns.{domain}", f"hostmaster.{domain}", 1, 7200, 1800, 86400, ttl))
 
-    def _service_records(self, name: Labels, parts: Labels) -> "_Found":
+    def _service_records(self, name: Labels, parts: Labels) -> _Found:
         if len(parts) == 1:
             return ([], []) if self._view.has_namespace(parts[0]) else None
         if named := self._named(parts):
@@ -183,11 +183,11 @@ class Resolver:
             return None
         return self._view.service(parts[-1], encoded)
 
-    def _alias(self, name: Labels, service: ObjView) -> "_Found":
+    def _alias(self, name: Labels, service: ObjView) -> _Found:
         target = split_name(str(service["spec"].get("externalName") or ""))
         return ([Record(name, "CNAME", (".".join(target),))], []) if target else None
 
-    def _ports(self, name: Labels, service: ObjView, port: str, protocol: str, prefix: Labels) -> "_Found":
+    def _ports(self, name: Labels, service: ObjView, port: str, protocol: str, prefix: Labels) -> _Found:
         if not all(label.startswith("_") for label in prefix):
             return None
         found = _srv(name, self._targets(service), (port, protocol))

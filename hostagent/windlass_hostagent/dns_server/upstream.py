@@ -130,7 +130,7 @@ def answers(query: bytes, reply: bytes) -> bool:
     try:
         end = question_end(query)
         lifetimes(reply)
-    except (IndexError, struct.error):
+    except IndexError, struct.error:
         return False
     return reply[HEADER_SIZE:end].lower() == query[HEADER_SIZE:end].lower()
 

@@ -4,7 +4,7 @@ While the API server is unreachable, the resolver responds from the last cached 
 """
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, labels_of, namespaced_name
@@ -12,11 +12,11 @@ from windlass.apimachinery.meta import annotations_of, labels_of, namespaced_nam
 if TYPE_CHECKING:  # the standby starts faster without the API client
     from windlass.client import Informer
 
-ServiceKey: TypeAlias = tuple[str, str]
+type ServiceKey = tuple[str, str]
 """Namespace and name. With an empty name, it stands for the namespace itself."""
-AttachedPods: TypeAlias = Mapping[str, tuple[str, Collection[str]]]
+type AttachedPods = Mapping[str, tuple[str, Collection[str]]]
 """The namespace and the label keys of the pod that last had each address on this node."""
-Neighbours: TypeAlias = Mapping[str, frozenset[tuple[str, str]]]
+type Neighbours = Mapping[str, frozenset[tuple[str, str]]]
 """The names and addresses of the Docker containers that the pod with each address reaches."""
 SERVICE_NAME = "kubernetes.io/service-name"
 ADDRESS_FROM = "windlass.dev/address-from"
@@ -65,7 +65,7 @@ class InformerView:
     """The `PeerView` over informers."""
 
     def __init__(
-        self, services: "Informer", slices: "Informer", namespaces: "Informer", attached: AttachedPods | None = None
+        self, services: Informer, slices: Informer, namespaces: Informer, attached: AttachedPods | None = None
     ) -> None:
         self.attached: AttachedPods = {} if attached is None else attached
         self.neighbours: Neighbours = {}

@@ -209,5 +209,5 @@ def _load(record: Path) -> HostAccess | None:
         stored = json.loads(record.read_text())
         ports = tuple(Port(*fields) for fields in stored["ports"])
         return HostAccess(ports, tuple(stored["trusted_sources"]), tuple(stored["metadata_clients"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None

@@ -76,7 +76,7 @@ class ImageSource(Protocol):
         """Serve pulls until cancelled."""
         ...
 
-    def for_runtime(self, name: str, runtime: RuntimeDriver) -> "ImageSource":
+    def for_runtime(self, name: str, runtime: RuntimeDriver) -> ImageSource:
         """Return the images of an extra runtime."""
         ...
 
@@ -156,11 +156,11 @@ class AgentContext:
 
     node_name: str
     host_ips: Sequence[str]
-    client: "Client"
+    client: Client
     runtime: RuntimeDriver
     runtime_name: str
     network: NetworkDriver | None
-    recorder: "EventRecorder"
+    recorder: EventRecorder
     clock: Clock
     capacity: NodeCapacity
     images: ImageSource
@@ -171,12 +171,12 @@ class AgentContext:
     on_static_status: Callable[[Obj], None] = field(default=lambda _pod: None)
     allocatable: Mapping[str, str] = field(default_factory=dict)
     data_dir: Path = Path("/var/lib/windlass")
-    volumes: "VolumeManager | None" = None
+    volumes: VolumeManager | None = None
     options: PodOptions = field(default_factory=PodOptions)
-    services: "Informer | None" = None
-    endpoint_slices: "Informer | None" = None
-    policies: "PolicyEnforcer | None" = None
-    egress: "EgressLimiter | None" = None
+    services: Informer | None = None
+    endpoint_slices: Informer | None = None
+    policies: PolicyEnforcer | None = None
+    egress: EgressLimiter | None = None
     node_network: NetworkState | None = None
     host_access: AddressAdmission | None = None
     degraded: Degradations = field(default_factory=Degradations)

@@ -49,7 +49,7 @@ class NodeFeatures:
             return False
         return Restriction.RUNTIME_HANDLER not in enforced
 
-    def only(self, handler: str) -> "NodeFeatures":
+    def only(self, handler: str) -> NodeFeatures:
         """Return the features of a node that has only this handler."""
         features = NodeFeatures()
         features._handlers = {"": self.of(handler)}

@@ -65,7 +65,7 @@ class ImportParts:
     runtime: RuntimeDriver
     default_runtime: RuntimeDriver
     providers: ImageProviders
-    client: "Client"
+    client: Client
     clock: Clock
 
 

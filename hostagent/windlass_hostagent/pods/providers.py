@@ -44,14 +44,14 @@ class ImageProviders:
         """Whether a provider has the cluster's copies of imported images."""
         return self._imports is not None
 
-    async def imported_images(self, client: "Client", name: str) -> list[ImportedImage]:
+    async def imported_images(self, client: Client, name: str) -> list[ImportedImage]:
         """Return the cluster's imported image of a name, or all for ''. Raises RuntimeDriverError."""
         assert self._imports is not None
         with self._imports.calls.guard("imported_images", ERRORS):
             found = await self._imports.driver.imported_images(client, name)
             return [image for image in found if name in ("", image.name) and not self.handles(image.name)]
 
-    async def load_imported(self, image: ImportedImage, client: "Client", runtime: RuntimeDriver) -> None:
+    async def load_imported(self, image: ImportedImage, client: Client, runtime: RuntimeDriver) -> None:
         """Import an image that `imported_images` has returned. Raises RuntimeDriverError."""
         assert self._imports is not None
         with self._imports.calls.guard("load_imported", ERRORS):

@@ -50,7 +50,7 @@ class PullRecords:
         self._active: list[str] = []
         self._saving = asyncio.Lock()
 
-    def for_runtime(self, name: str, runtime: RuntimeDriver) -> "PullRecords":
+    def for_runtime(self, name: str, runtime: RuntimeDriver) -> PullRecords:
         """Return the records of an extra runtime, which has its own images."""
         return PullRecords(runtime, self._path.parent, f"{name}-{FILE}")
 

@@ -26,9 +26,9 @@ class DnsRules:
         self,
         driver: PolicyDriver,
         addresses: Sequence[str],
-        services: "Informer",
-        namespaces: "Informer",
-        recorder: "EventRecorder",
+        services: Informer,
+        namespaces: Informer,
+        recorder: EventRecorder,
         *,
         confined: ConfinedClients,
     ) -> None:
@@ -78,7 +78,7 @@ class DnsRules:
         """Keep the server from forwarding the queries of confined pods."""
         self._confined.set_addresses(confined_pods(states.values()))
 
-    def report(self, states: Mapping[PolicyKey, PolicyState], policies: "Informer") -> None:
+    def report(self, states: Mapping[PolicyKey, PolicyState], policies: Informer) -> None:
         """Record one Event for each policy with a pod that has DNS although none of its policies allows that."""
         if self._can_block:
             return

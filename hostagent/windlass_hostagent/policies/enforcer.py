@@ -39,9 +39,9 @@ log = get_logger(__name__)
 class PolicySources(NamedTuple):
     """The informers for all policies, all EndpointSlices and this node's pods. The caller runs them."""
 
-    policies: "Informer"
-    slices: "Informer"
-    pods: "Informer"
+    policies: Informer
+    slices: Informer
+    pods: Informer
 
 
 def peer_of(endpoint_slice: Mapping[str, Any]) -> list[str]:

@@ -79,9 +79,9 @@ class LimitTable:
 class LimitSources(NamedTuple):
     """The informers for all Namespaces, all EndpointSlices and this node's pods. The caller runs them."""
 
-    namespaces: "Informer"
-    slices: "Informer | None"
-    pods: "Informer"
+    namespaces: Informer
+    slices: Informer | None
+    pods: Informer
 
 
 class EgressLimiter:

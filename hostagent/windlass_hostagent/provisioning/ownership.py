@@ -61,9 +61,9 @@ class OwnedCalls:
         while True:
             try:
                 current = await self._client.get(resource, obj["metadata"]["name"])
-            except (ForbiddenError, NotFoundError):
+            except ForbiddenError, NotFoundError:
                 return False
-            except (ApiError, OSError):
+            except ApiError, OSError:
                 await self._clock.sleep(RETRY_SECONDS)
             else:
                 return annotations_of(current).get(MADE_BY_NODE) == annotations_of(obj).get(MADE_BY_NODE)

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Iterable
 from types import SimpleNamespace
-from typing import TypeVar
 
 import falcon
 import falcon.asgi
@@ -14,7 +13,6 @@ from windlass import RuntimeDriverError
 from windlass_hostagent.stats.collector import StatsCollector
 from windlass_hostagent.stats.exposition import cadvisor_metrics, resource_metrics
 
-T = TypeVar("T")
 PROMETHEUS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
 
 
@@ -39,7 +37,7 @@ class Stats:
         await expose(resp, cadvisor_metrics(sample, pods, await self._collector.read_counters()))
 
 
-async def _available(sampling: Awaitable[T]) -> T:
+async def _available[T](sampling: Awaitable[T]) -> T:
     try:
         return await sampling
     except (RuntimeDriverError, TimeoutError, OSError) as error:

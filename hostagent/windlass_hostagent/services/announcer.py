@@ -48,7 +48,7 @@ class AddressAnnouncer:
     def __init__(  # noqa: PLR0913 - the optional ones by keyword
         self,
         driver: AddressAnnouncing,
-        services: "Informer",
+        services: Informer,
         node_name: str,
         *,
         last_heartbeat: Callable[[], float],

@@ -48,7 +48,7 @@ class HealthChecks:
     """Listens on the Services' health check ports, and responds as kube-proxy does."""
 
     def __init__(
-        self, informers: "tuple[Informer, Informer]", node_name: str, *, is_healthy: Callable[[], bool], report: Report
+        self, informers: tuple[Informer, Informer], node_name: str, *, is_healthy: Callable[[], bool], report: Report
     ) -> None:
         """Keep the sources of the health checks.
 
@@ -112,7 +112,7 @@ class HealthChecks:
         self._sites[port] = site
         self._owners[port] = key
 
-    async def _respond(self, request: "web.BaseRequest") -> "web.Response":
+    async def _respond(self, request: web.BaseRequest) -> web.Response:
         from aiohttp import web  # noqa: PLC0415 - see above
 
         assert request.transport is not None

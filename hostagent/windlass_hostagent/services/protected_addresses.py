@@ -18,7 +18,7 @@ def node_addresses(node: Mapping[str, Any]) -> list[str]:
 class ProtectedAddresses(Container[str]):
     """The current addresses of the nodes, and of the endpoints of the Service `kubernetes`."""
 
-    def __init__(self, nodes: "Informer", slices: "Informer") -> None:
+    def __init__(self, nodes: Informer, slices: Informer) -> None:
         """`slices` must have the index `service` before the first lookup."""
         nodes.add_index("address", node_addresses)
         self._nodes = nodes

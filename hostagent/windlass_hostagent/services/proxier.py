@@ -70,14 +70,14 @@ class ServiceProxier:
     def __init__(  # noqa: PLR0913 - the optional ones by keyword
         self,
         driver: ProxyDriver,
-        informers: "tuple[Informer, Informer, Informer]",
+        informers: tuple[Informer, Informer, Informer],
         configure: Callable[[], NodeProxyConfig],
         *,
-        recorder: "EventRecorder",
+        recorder: EventRecorder,
         clock: Clock,
         degraded: Degradations | None = None,
         dns_addresses: Sequence[str] = (),
-        reachability: "ReachabilityMonitor | None" = None,
+        reachability: ReachabilityMonitor | None = None,
     ) -> None:
         self._reachability = reachability
         self._dns_addresses = dns_addresses

@@ -57,9 +57,7 @@ class Takeover:
     An address has a standby state only if it is another node's, and is contested only if it is this node's own.
     """
 
-    def __init__(
-        self, node_name: str, reachability: "ReachabilityMonitor", link: AddressQuerying, clock: Clock
-    ) -> None:
+    def __init__(self, node_name: str, reachability: ReachabilityMonitor, link: AddressQuerying, clock: Clock) -> None:
         self._node_name = node_name
         self._reachability = reachability
         self._link = link

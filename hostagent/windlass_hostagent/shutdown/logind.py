@@ -44,7 +44,7 @@ class Logind:
 
     @classmethod
     @asynccontextmanager
-    async def connect(cls, address: str = "") -> AsyncIterator["Logind"]:
+    async def connect(cls, address: str = "") -> AsyncIterator[Logind]:
         """Connect and listen. Raises LogindUnavailableError."""
         try:
             async with asyncio.timeout(CALL_SECONDS):

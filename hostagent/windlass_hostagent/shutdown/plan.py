@@ -19,7 +19,7 @@ class ShutdownPolicy:
     grace_seconds: float = 0.0
     critical_seconds: float = 0.0
 
-    def shortened_to(self, seconds: float) -> "ShutdownPolicy":
+    def shortened_to(self, seconds: float) -> ShutdownPolicy:
         """Return a policy that takes at most `seconds`, of which critical pods keep their share."""
         if seconds >= self.grace_seconds:
             return self

@@ -127,5 +127,5 @@ class MirrorKeeper:
         meta = mirror["metadata"]
         try:
             await self._client.delete(PODS, meta["name"], meta["namespace"], grace_period_seconds=0, uid=meta["uid"])
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             log.debug("mirror_pod_already_gone", namespace=meta["namespace"], pod=meta["name"])

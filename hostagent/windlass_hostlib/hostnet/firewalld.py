@@ -55,7 +55,7 @@ async def _filters_this_namespace(bus: MessageBus) -> bool:
     try:
         pid = await _call(bus, daemon, "GetConnectionUnixProcessID", NAME)
         return Path(f"/proc/{pid}/ns/net").samefile("/proc/thread-self/ns/net")  # noqa: ASYNC240 - procfs does not block
-    except (NetworkDriverError, OSError):
+    except NetworkDriverError, OSError:
         return False
 
 
@@ -67,7 +67,7 @@ async def _connect() -> AsyncIterator[MessageBus | None]:
         async with asyncio.timeout(TIMEOUT_SECONDS):
             try:
                 bus = await MessageBus(bus_type=BusType.SYSTEM).connect()
-            except (OSError, ValueError, DBusError):
+            except OSError, ValueError, DBusError:
                 bus = None
             yield bus if bus is not None and await _filters_this_namespace(bus) else None
     except (OSError, EOFError, DBusError) as error:

@@ -40,9 +40,7 @@ class ReachabilityMonitor:
     The caller runs the informers. `own_name` is this machine's Node, or '' if it is not known.
     """
 
-    def __init__(
-        self, nodes: "Informer", slices: "Informer", clock: Clock, *, directory: Path, own_name: str = ""
-    ) -> None:
+    def __init__(self, nodes: Informer, slices: Informer, clock: Clock, *, directory: Path, own_name: str = "") -> None:
         self.pinned: Collection[str] = ()
         """Peers to probe in every round, even in a large cluster."""
         self._nodes = nodes

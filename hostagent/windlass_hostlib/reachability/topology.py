@@ -45,7 +45,7 @@ class Topology:
     A peer's name is that of its Node, or the address of an API server without one.
     """
 
-    def __init__(self, nodes: "Informer", slices: "Informer") -> None:
+    def __init__(self, nodes: Informer, slices: Informer) -> None:
         self._nodes = nodes
         self._slices = slices
         nodes.add_index(BY_ADDRESS, host_addresses)

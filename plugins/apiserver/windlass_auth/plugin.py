@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from windlass.registry.backend import WriterCheck
 
 
-def writer_checks() -> Mapping[str, "WriterCheck"]:
+def writer_checks() -> Mapping[str, WriterCheck]:
     """Return the checks of groups whose objects are trusted even if a CRD or a third party serves them."""
     from windlass_auth.authorizers.machines_group import CHECKS  # noqa: PLC0415 - only the API server needs these
 

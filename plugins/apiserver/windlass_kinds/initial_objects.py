@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class InitialObjects:
     """A server controller for objects by store key. Unless they are `restored`, one that is deleted stays deleted."""
 
-    server: "Server"
+    server: Server
     objects: Mapping[str, Obj]
     restored: bool = False
 

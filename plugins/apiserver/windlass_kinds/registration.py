@@ -7,16 +7,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from importlib import import_module
 from pkgutil import resolve_name
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.hookspecs import hookimpl
 
-T = TypeVar("T")
 
-
-def hook(*registrations: T, tryfirst: bool = False, trylast: bool = False) -> Callable[[], Sequence[T]]:
+def hook[T](*registrations: T, tryfirst: bool = False, trylast: bool = False) -> Callable[[], Sequence[T]]:
     """Return a hook implementation that returns the registrations."""
     return hookimpl(lambda: list(registrations), tryfirst=tryfirst, trylast=trylast)
 

@@ -40,7 +40,7 @@ class OidcAuthenticator:
         token = credentials.bearer_token
         try:
             unverified = jwt.api_jwt.decode_complete(token, options={"verify_signature": False})
-        except (jwt.PyJWTError, ValueError):
+        except jwt.PyJWTError, ValueError:
             return None
         if unverified["payload"].get("iss") != self._options["issuer_url"]:
             return None

@@ -119,7 +119,7 @@ class Evictions:
                     uid=metadata["uid"],
                     grace_period_seconds=self.grace_seconds,
                 )
-            except (NotFoundError, ConflictError):  # it is deleted, or a new pod has its name
+            except NotFoundError, ConflictError:  # it is deleted, or a new pod has its name
                 if await _current(client, pod) is None:
                     return
             except ApiError as error:

@@ -19,7 +19,7 @@ def error_message(code: int, body: bytes) -> str:
     """Return the message of a Status response, or the start of any other body."""
     try:
         return str(orjson.loads(body)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return body.decode(errors="replace").strip()[:MAX_ERROR_CHARACTERS] or f"status {code}"
 
 
@@ -41,13 +41,13 @@ class Api(ApiConnection):
     """A connection to one of the cluster's API servers."""
 
     @classmethod
-    def of(cls, cluster: Cluster, data_dir: DataDir) -> "Api":
+    def of(cls, cluster: Cluster, data_dir: DataDir) -> Api:
         """Connect to this machine's own API server, or to any that a joined node knows."""
         others = remembered_servers(data_dir.agent(cluster.node_name) / MEMORY) if cluster.joined else ()
         return cls(cluster.server, admin_context(data_dir, cluster.user), others)
 
     @classmethod
-    def of_agent(cls, cluster: Cluster, data_dir: DataDir) -> "Api":
+    def of_agent(cls, cluster: Cluster, data_dir: DataDir) -> Api:
         """Connect as `of` does, or to another control plane if only that one is ready, as the host agent would."""
         others = other_servers(cluster, data_dir)
         if others:

@@ -79,7 +79,7 @@ def collect_wheels(
             if requests:
                 environment = environment_of(platform, {wheel.name: wheel.version for wheel in wheels})
                 resolved.append(resolver.resolve_all(requests, environment))
-                requests = list(map(_with_version, requests, resolved[0]))
+                requests = list(map(_with_version, requests, resolved[0], strict=False))
         by_plugin = [_plugin_wheels(resolutions, release) for resolutions in zip(*resolved, strict=True)]
         _check_sizes(by_plugin)
         yield Wheelhouse(str(release), windlass.path, libraries, by_plugin)

@@ -54,7 +54,7 @@ class PodWriter:
                 if other["metadata"]["name"] == pod["metadata"]["name"]:
                     raise
                 pod = other
-            except (RequestTimeoutError, UnavailableError):
+            except RequestTimeoutError, UnavailableError:
                 uncertain = True
                 if attempt == CREATE_ATTEMPTS - 1:
                     raise

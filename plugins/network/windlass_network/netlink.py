@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pyroute2.iproute import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -17,7 +17,6 @@ from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_NODAD
 from windlass import NetworkDriverError
 from windlass_hostlib.hostnet.namespaces import entered
 
-T = TypeVar("T")
 DOCKER_BRIDGE = re.compile(r"docker\w+|br-[0-9a-f]{12}")
 MISSING = (errno.ENODEV, errno.ENOENT, errno.EADDRNOTAVAIL, errno.ESRCH)
 """The errors for an object that does not exist."""
@@ -25,7 +24,7 @@ LOOPBACK = 1
 """The index of `lo` in every network namespace."""
 
 
-async def in_thread(pool: Executor | None, function: Callable[..., T], *arguments: Any) -> T:
+async def in_thread[T](pool: Executor | None, function: Callable[..., T], *arguments: Any) -> T:
     """Call a function in a thread of the pool. Kernel errors become NetworkDriverError."""
     try:
         return await asyncio.get_running_loop().run_in_executor(pool, function, *arguments)
@@ -33,7 +32,7 @@ async def in_thread(pool: Executor | None, function: Callable[..., T], *argument
         raise NetworkDriverError(f"{type(error).__name__}: {error}") from error
 
 
-async def with_netlink(function: Callable[[Any], T], pool: Executor | None = None, namespace: str = "") -> T:
+async def with_netlink[T](function: Callable[[Any], T], pool: Executor | None = None, namespace: str = "") -> T:
     """Like `in_thread`, for a function that takes a netlink socket. The thread enters the network namespace."""
 
     def work() -> T:

@@ -98,7 +98,7 @@ class ImageArchive:
     @contextmanager
     def opened(
         cls, path: Path, *, limit: int, machine: str = "", scratch: Path | None = None
-    ) -> Iterator["ImageArchive"]:
+    ) -> Iterator[ImageArchive]:
         """Open an archive file, which may be compressed. Raises ArchiveError and OSError.
 
         A compressed one is unpacked in `scratch`, by default its own directory.
@@ -112,7 +112,7 @@ class ImageArchive:
             else:
                 yield cls(file, limit, machine).scan()
 
-    def scan(self) -> "ImageArchive":
+    def scan(self) -> ImageArchive:
         """Index the offset and size of every file in the archive."""
         links: dict[bytes, bytes] = {}
         archive_bytes = self.file.seek(0, os.SEEK_END)

@@ -16,7 +16,7 @@ REASON = "node(s) didn't match Pod's node affinity/selector"
 def _compare(nodes: NodeColumns, key: str, values: Sequence[str], compare: Callable[[Scores, float], Mask]) -> Mask:
     try:
         bound = float(int(values[0]))
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return np.zeros(nodes.size, dtype=np.bool_)
     return compare(nodes.label_numbers(key), bound)
 

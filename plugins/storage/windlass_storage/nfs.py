@@ -48,7 +48,7 @@ class NfsDriver(UnstagedDriver):
         return await in_own_thread(file_system_usage, path)
 
 
-def mount_command(source: Obj, target: str, options: "list[str] | tuple[str, ...]", *, readonly: bool) -> list[str]:
+def mount_command(source: Obj, target: str, options: list[str] | tuple[str, ...], *, readonly: bool) -> list[str]:
     """Return the command that mounts an export. Raises VolumeDriverError for an invalid server or path. Pure."""
     server = str(source.get("server") or "")
     path = str(source.get("path") or "")

@@ -15,11 +15,7 @@ from windlass.errors import ConfigError
 from windlass.testing.cluster import parts
 
 WITH_NUMPY = {"plugin/interfaces/arrays.py": {"numpy"}, "plugin/interfaces/per_node.py": {"numpy"}}
-FOR_TYPE_CHECKERS = {
-    "apimachinery/types.py": {"typing_extensions"},
-    "typed/__init__.py": {"typing_extensions"},
-    "typed/mypy_plugin.py": {"mypy"},
-}
+FOR_TYPE_CHECKERS = {"typed/mypy_plugin.py": {"mypy"}}
 IMPORT = re.compile(r"^ *(?:import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$|from (\w+)[\w.]* import )", re.MULTILINE)
 
 

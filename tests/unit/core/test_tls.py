@@ -71,7 +71,7 @@ def connects(client, case):
     with serving(case) as port:
         try:
             client(case.bundle, port)
-        except (OSError, WindlassError, caller.WebhookError):
+        except OSError, WindlassError, caller.WebhookError:
             return False
     return True
 

@@ -120,7 +120,7 @@ class Connection:
         while (await self._receive())["type"] != "http.disconnect":
             continue
 
-    def occupy(self, slots: "set[Connection] | None") -> None:
+    def occupy(self, slots: set[Connection] | None) -> None:
         """Leave the current set of requests in flight, if any, and join another one unless it is None."""
         if self._slots is not None:
             self._slots.discard(self)

@@ -37,7 +37,7 @@ class ApiContext(falcon.Context):
     scope: dict[str, Any]
 
     @property
-    def parent(self) -> "ApiContext | None":
+    def parent(self) -> ApiContext | None:
         """The context of the request that issued this subrequest. None for a request from a client."""
         return self.scope.get(PARENT)
 
@@ -50,7 +50,7 @@ class ApiContext(falcon.Context):
         )
 
     @property
-    def client(self) -> "Client":
+    def client(self) -> Client:
         """An in-process API client that acts as `user`. Each call is authorized, admitted and seen by middleware."""
         from windlass.client.asgi import InProcessTransport  # noqa: PLC0415 - few requests need a client
         from windlass.client.client import Client  # noqa: PLC0415

@@ -8,6 +8,7 @@ does not read is disconnected when its buffer overflows or a write times out.
 import base64
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import repeat
@@ -136,10 +137,8 @@ async def _run_until_revoked(
         check_credentials()
         await send(chunk)
 
-    try:
+    with suppress(UnauthorizedError):  # the client watches again, and that request gets the error
         await run(send_checked)
-    except* UnauthorizedError:
-        pass  # the client watches again, and that request gets the error
 
 
 def forget_series(kind: KindDefinition) -> None:
@@ -158,7 +157,7 @@ def _check_initial(kind: KindDefinition, match: str, *, send_initial: bool | Non
     raise invalid(kind, "", [FieldError("resourceVersionMatch", problem, "FieldValueForbidden")])
 
 
-def _open(handler: WatchHandler, registry: Registry, renderer: Renderer, options: WatchOptions) -> "Watch":
+def _open(handler: WatchHandler, registry: Registry, renderer: Renderer, options: WatchOptions) -> Watch:
     """Take the initial objects and the watcher at one moment: nothing is awaited in between."""
     cache = registry.backend.cache
     kind_cache = cache.kind_cache(registry.kind)

@@ -60,7 +60,7 @@ def defined_types(obj: Obj) -> list[tuple[str, str]]:
             for version in spec["versions"]
             if version["served"]
         ]
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return []  # a manifest that is only deleted needs no valid spec
 
 

@@ -39,7 +39,7 @@ class Envelope(NamedTuple):
     obj: Obj
     managed: bytes = b""
 
-    def with_obj(self, obj: Obj) -> "Envelope":
+    def with_obj(self, obj: Obj) -> Envelope:
         """Return another object with the same managed fields."""
         return self if obj is self.obj else Envelope(obj, self.managed)
 

@@ -29,7 +29,7 @@ class Shape(Protocol):
         """Return the node of a value, or None if it has no fields."""
         ...
 
-    def compare(self, old: Any, new: Any) -> "Comparison":
+    def compare(self, old: Any, new: Any) -> Comparison:
         """Return the fields that differ between two values that are present and not equal."""
         ...
 

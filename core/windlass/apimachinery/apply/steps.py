@@ -31,7 +31,7 @@ def step_text(step: str) -> str:
         return f"[={rest}]"
     try:
         keys = dict(json.loads(rest)) if kind == KEY else {}
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         keys = {}
     listed = ",".join(f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in keys.items())
     return f"[{listed or rest}]"

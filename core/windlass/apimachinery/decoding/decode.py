@@ -165,7 +165,7 @@ def _either_decoder(field: Either, struct: str) -> Decoder:
     return decode_either
 
 
-def _item_decoder(item: "type[ObjectSchema] | ApiField", go_type: str) -> Decoder:
+def _item_decoder(item: type[ObjectSchema] | ApiField, go_type: str) -> Decoder:
     """Compile the decoder of a list's items or a map's values. In a Go type, null is the zero value and is checked."""
     decoder = field_decoder(Nested("", item) if isinstance(item, type) else item, go_type)
     if not isinstance(item, type) and item.origin is not None:
@@ -181,7 +181,7 @@ def _item_decoder(item: "type[ObjectSchema] | ApiField", go_type: str) -> Decode
     return decode_item
 
 
-def _item_type(item: "type[ObjectSchema] | ApiField") -> str:
+def _item_type(item: type[ObjectSchema] | ApiField) -> str:
     return f"v1.{_type_name(item)}" if isinstance(item, type) else item.openapi_type
 
 

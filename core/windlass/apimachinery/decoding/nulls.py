@@ -29,7 +29,7 @@ class NullFields(NamedTuple):
     names: tuple[str, ...]
     written: tuple[str, ...]
     """Those of `names` that are still encoded as null."""
-    nested: Mapping[str, "NullFields"]
+    nested: Mapping[str, NullFields]
 
     def added(self, value: Obj) -> Obj:
         """Return the value with its nulls. Only the parts that gain one are copied."""

@@ -184,7 +184,7 @@ class Definitions:
             return {}  # with a type, a client that validates would reject `default: 1` in a CRD
         return _scalar(field)
 
-    def _item(self, item: "type[ObjectSchema] | ApiField") -> Json:
+    def _item(self, item: type[ObjectSchema] | ApiField) -> Json:
         if isinstance(item, type):
             return self.reference(self.add(item))
         result = self._value(item)

@@ -67,7 +67,7 @@ def _canonical(body: bytes) -> dict[str, Any] | None:
     try:
         value = orjson.loads(body)
         same = type(value) is dict and orjson.dumps(value, option=orjson.OPT_STRICT_INTEGER) == body
-    except (orjson.JSONDecodeError, orjson.JSONEncodeError):
+    except orjson.JSONDecodeError, orjson.JSONEncodeError:
         return None
     return value if same and b"\\u0000" not in body else None
 

@@ -143,7 +143,7 @@ def _json_spans(text: str) -> list[tuple[int, int]] | None:
             return None
         try:
             _, end = decoder.raw_decode(text, found.start())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
         spans.append((found.start(), end))
     return spans

@@ -8,7 +8,7 @@ def parse_retry_after(header: str, now: datetime) -> float:
         return float(header)
     try:
         moment = parsedate_to_datetime(header)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0
     delay = moment.replace(tzinfo=moment.tzinfo or UTC) - now  # HTTP's dates without a zone are in UTC
     return max(delay.total_seconds(), 0.0)

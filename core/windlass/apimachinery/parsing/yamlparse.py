@@ -41,7 +41,7 @@ class Position(NamedTuple):
     """The line of a value, counted from 1, and the positions of its members by key or index."""
 
     line: int
-    members: "dict[str | int, Position] | None" = None
+    members: dict[str | int, Position] | None = None
     text: str = ""
     """A scalar as it was written, such as `yes` or `1.10`."""
     tag: str = ""
@@ -107,7 +107,7 @@ def parse_untyped_documents(text: str, budget: Budget) -> Iterator[Document]:
     return _documents(text, budget, _UntypedBuilder)
 
 
-def _documents(text: str, budget: Budget, builder: "type[_Builder]") -> Iterator[Document]:
+def _documents(text: str, budget: Budget, builder: type[_Builder]) -> Iterator[Document]:
     if len(text) > budget.nodes:
         _reject_too_many_nodes(text, budget.nodes)
     events = _events(text)

@@ -164,7 +164,7 @@ def _member(parent: Any, key: str | int) -> Any:
 def _encode(value: Any, option: int = 0) -> bytes:
     try:
         return orjson.dumps(value, option=option)
-    except (orjson.JSONEncodeError, RecursionError):
+    except orjson.JSONEncodeError, RecursionError:
         raise TooLargeError(f"the JSON patch nests its result deeper than {MAX_DEPTH} levels") from None
 
 

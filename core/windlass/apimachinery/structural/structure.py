@@ -54,9 +54,9 @@ class Structure:
     """
 
     schema: Schema
-    properties: Mapping[str, "Structure"]
-    additional: "Structure | None"
-    items: "Structure | None"
+    properties: Mapping[str, Structure]
+    additional: Structure | None
+    items: Structure | None
     defaults: tuple[tuple[str, Any], ...]
     keeps_unknown: bool
     nullable: bool

@@ -46,6 +46,6 @@ class UnservedObjects:
                         with suppress(RevisionMismatchError):  # another server has deleted it
                             await backend.store.delete(prefix + cached.name, revision=cached.revision)
                             log.warning("unserved_object_deleted", key=prefix + cached.name)
-        except (StoreUnavailableError, UnknownOutcomeError):
+        except StoreUnavailableError, UnknownOutcomeError:
             return False
         return True

@@ -34,10 +34,10 @@ class SigningKeys:
     key_id: str
     private: ec.EllipticCurvePrivateKey
     public: Mapping[str, ec.EllipticCurvePublicKey]
-    upcoming: "SigningKeys | None" = None
+    upcoming: SigningKeys | None = None
 
     @property
-    def newest(self) -> "SigningKeys":
+    def newest(self) -> SigningKeys:
         """The keys that sign the tokens of pods."""
         return self.upcoming or self
 

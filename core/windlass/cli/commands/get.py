@@ -153,7 +153,7 @@ def _print_raw(scope: Scope, address: str) -> None:
     from windlass.cli.toolkit.formats import echo_exactly  # noqa: PLC0415 - tables need none of it
     from windlass.cli.toolkit.streams import read_address  # noqa: PLC0415 - imports the client
 
-    async def copy(client: "Client") -> None:
+    async def copy(client: Client) -> None:
         async for lines in read_address(client, address):
             echo_exactly(b"".join(lines))
 
@@ -231,7 +231,7 @@ def _watch(request: Request, targets: Sequence[Target], *, only_changes: bool) -
     show = (_row_printer if request.is_table else _object_printer)(request, kind, initial)
     params["resourceVersion"] = initial["metadata"]["resourceVersion"]
 
-    async def follow(client: "Client") -> None:
+    async def follow(client: Client) -> None:
         async for change in watch(client, path, params, headers):
             show(change)
 

@@ -21,12 +21,12 @@ class ApiAccess:
     servers: tuple[str, ...] = ()
 
     @classmethod
-    def load(cls, data_dir: DataDir) -> "ApiAccess":
+    def load(cls, data_dir: DataDir) -> ApiAccess:
         """Read it. The API server replaces a file that is missing or damaged."""
         try:
             saved = json.loads((data_dir.root / FILE).read_bytes())
             return cls(saved["address"], tuple(saved["servers"]))
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             return cls()
 
     def save(self, data_dir: DataDir) -> None:

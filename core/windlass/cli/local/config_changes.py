@@ -80,7 +80,7 @@ def _recorded_outline(path: str, data_dir: DataDir) -> Outline | None:
     """Return None unless the record is of this file. Release 0.4.0 switches files without updating it."""
     try:
         outline = Outline(**json.loads((data_dir.run / RECORD).read_bytes()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return None
     return outline if outline.path == path else None
 
@@ -91,7 +91,7 @@ def _read_outline(path: str) -> Outline | None:
 
     try:
         settings = dict(_flatten(tomllib.loads(read_text(Path(path), "configuration file"))))
-    except (ConfigError, tomllib.TOMLDecodeError):
+    except ConfigError, tomllib.TOMLDecodeError:
         return None
     pairs = str(settings.pop("hostagent.node_labels", "")).split(",")
     return Outline(path, list(settings), [pair.partition("=")[0] for pair in pairs if pair])

@@ -131,7 +131,7 @@ def _is_repeated_in(line: str, last: str) -> bool:
     try:
         reason = orjson.loads(line)["reason"]
         return bool(reason) and last.startswith("windlass: ") and reason in last
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return False
 
 

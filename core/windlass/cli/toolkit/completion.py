@@ -32,7 +32,7 @@ def completing(candidates: Callable[[Scope, click.Context, str], Iterable[str]])
             connection = connection_of(ctx)
             namespace = ctx.params.get("namespace") or connection.kubeconfig.namespace or "default"
             found = set(candidates(Scope(connection, namespace, TIMEOUT_SECONDS), ctx, typed))
-        except (WindlassError, click.UsageError):
+        except WindlassError, click.UsageError:
             return []
         return sorted(word for word in found if word.startswith(typed) and PLAIN_WORD.fullmatch(word))
 

@@ -2,16 +2,14 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import Obj, WindlassError
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.cli.toolkit.templates import relaxed_path, values_at
 
-T = TypeVar("T")
 
-
-def sorted_by(field: str, items: Sequence[T], object_of: Callable[[T], Obj]) -> list[T]:
+def sorted_by[T](field: str, items: Sequence[T], object_of: Callable[[T], Obj]) -> list[T]:
     """Sort by a JSONPath. Objects without a value come first. Raises WindlassError if none has the field."""
     path = relaxed_path(field)
     matches = [values_at(path, object_of(item), strict=False) for item in items]

@@ -74,11 +74,11 @@ class Scope:
         response = self.connection.run_without_loop(lambda client: client.raw(method, path, body=body, **options))
         return dict(orjson.loads(response.body))
 
-    def within(self, namespace: str) -> "Scope":
+    def within(self, namespace: str) -> Scope:
         """Return the scope of another namespace."""
         return Scope(self.connection, namespace, self._timeout_seconds)
 
-    def of(self, target: Target) -> "Scope":
+    def of(self, target: Target) -> Scope:
         """Return the scope that contains a target."""
         return self.within(target.namespace) if target.namespace else self
 
@@ -86,12 +86,12 @@ class Scope:
         """Return the URL path of a target."""
         return target.kind.path(self.of(target).namespace, target.name, subresource)
 
-    def run(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+    def run(self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Run a coroutine function with a client. If tasks of a TaskGroup fail, the first error is raised."""
         with _first_error():
             return self.connection.run(work)
 
-    def run_light(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+    def run_light(self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run`, with the client of `Connection.run_light`, which starts faster."""
         with _first_error():
             return self.connection.run_light(work)

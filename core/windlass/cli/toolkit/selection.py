@@ -1,7 +1,6 @@
 """Runs a command's action on each of the objects that its arguments and selectors choose."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 import click
 
@@ -11,8 +10,6 @@ from windlass.cli.toolkit.command import given_namespace, report
 from windlass.cli.toolkit.scope import Scope
 from windlass.cli.toolkit.targets import Target, parse_targets
 from windlass.errors import BadRequestError
-
-T = TypeVar("T")
 
 
 def select(scope: Scope, arguments: Sequence[str], *selectors: str, paths: Sequence[str] = ()) -> list[Target]:
@@ -74,7 +71,7 @@ def select_named(
     return named
 
 
-def try_each(items: Iterable[T], action: Callable[[T], object]) -> bool:
+def try_each[T](items: Iterable[T], action: Callable[[T], object]) -> bool:
     """Call `action` for every item and report its errors. Return whether there were none."""
     succeeded = True
     for item in items:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class Sender:
     """Applies or deletes a submission. The arguments, results and errors are those of `apply_manifests`."""
 
-    def __init__(self, submission: "Submission", namespace: str, default_namespace: str, *, dry_run: bool) -> None:
+    def __init__(self, submission: Submission, namespace: str, default_namespace: str, *, dry_run: bool) -> None:
         self._submission = submission
         self._namespace = namespace
         self._default_namespace = submission.namespace or default_namespace
@@ -66,12 +66,12 @@ class Sender:
         """Return the results of `--dry-run=client`."""
         return await self._each(client).preview(parse_files(self._submission.files))
 
-    def _each(self, client: Client) -> "EachObject":
+    def _each(self, client: Client) -> EachObject:
         from windlass.cli.toolkit.each_object import EachObject  # noqa: PLC0415 - imports the YAML parser
 
         return EachObject(client, self._namespace, self._default_namespace)
 
-    async def _without_endpoint(self, client: Client, error: ApiError) -> "list[Manifest]":
+    async def _without_endpoint(self, client: Client, error: ApiError) -> list[Manifest]:
         """Return the objects. Raises the error if the server does have the endpoint, or is not Windlass."""
         served = await self._each(client).served("windlass.dev/v1")
         if not served or "Manifests" in served:

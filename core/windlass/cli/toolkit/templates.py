@@ -22,7 +22,7 @@ class Part(NamedTuple):
 
     text: str = ""
     path: str = ""
-    body: "list[Part] | None" = None
+    body: list[Part] | None = None
 
 
 def parse_template(template: str) -> list[Part]:

@@ -110,7 +110,7 @@ class ExecPlugin:
             token, certificate, key = (status.get(name) or "" for name in _CREDENTIAL_FIELDS)
             stamp = status.get("expirationTimestamp")
             expires = datetime.fromisoformat(stamp).astimezone(UTC) if stamp else NEVER
-        except (ApiError, KeyError, TypeError, AttributeError, ValueError, OverflowError):
+        except ApiError, KeyError, TypeError, AttributeError, ValueError, OverflowError:
             raise self._error("did not print a valid ExecCredential") from None
         if version != self._settings["apiVersion"]:
             raise self._error(f"returned {version}, but the kubeconfig has {self._settings['apiVersion']}")

@@ -82,7 +82,7 @@ class LightTransport:
             self._finish(response)
 
     @asynccontextmanager
-    async def websocket(self, request: HttpRequest, protocols: Sequence[str]) -> "AsyncIterator[WebSocket]":
+    async def websocket(self, request: HttpRequest, protocols: Sequence[str]) -> AsyncIterator[WebSocket]:
         """Open a WebSocket until the context exits. Raises ApiError, also if the server rejects the handshake."""
         from windlass.client.access import websocket  # noqa: PLC0415 - most commands open none
 

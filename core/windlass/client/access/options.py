@@ -18,7 +18,7 @@ class AccessOptions:
     server_name: str | None = None
     proxy_url: str | None = field(default=None, repr=False)
     impersonation: Headers = ()
-    plugin: "ExecPlugin | None" = None
+    plugin: ExecPlugin | None = None
 
 
 def bearer(token: str) -> Headers:

@@ -16,7 +16,7 @@ from windlass.clock import SystemClock
 T = TypeVar("T")
 
 
-def complete(work: Awaitable[T]) -> T:
+def complete[T](work: Awaitable[T]) -> T:
     """Run a coroutine that never suspends, and return its result. Raises RuntimeError if it does suspend."""
     steps = work.__await__()
     try:

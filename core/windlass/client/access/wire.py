@@ -47,7 +47,7 @@ class Wire:
     @classmethod
     async def open(
         cls, server: str, tls: ssl.SSLContext | None, name: str | None, timeout_seconds: float, waiter: Waiter
-    ) -> "Wire":
+    ) -> Wire:
         """Connect to a URL, and verify the certificate for `name` or the URL's host. Raises OSError or ValueError."""
 
         def connect() -> Wire:
@@ -65,7 +65,7 @@ class Wire:
         try:
             with self._lock:
                 self._socket.recv(1)
-        except (BlockingIOError, ssl.SSLWantReadError):
+        except BlockingIOError, ssl.SSLWantReadError:
             return not self._unread and not self._unsent
         except OSError:
             return False
@@ -105,7 +105,7 @@ class Wire:
             try:
                 with self._lock:
                     data = self._socket.recv(CHUNK_BYTES)
-            except (BlockingIOError, ssl.SSLWantReadError):
+            except BlockingIOError, ssl.SSLWantReadError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=False)
             except ssl.SSLWantWriteError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=True)
@@ -132,7 +132,7 @@ class Wire:
             while self._unsent:
                 try:
                     count = self._socket.send(self._unsent[0])
-                except (BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError):
+                except BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError:
                     return False
                 self._unsent[0] = self._unsent[0][count:]
                 if not self._unsent[0]:

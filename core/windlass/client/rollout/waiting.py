@@ -150,7 +150,7 @@ async def _deletion_state(client: Client, result: ObjectResult) -> str:
     """Return what a deletion is waiting for, or '' if it has finished or the user may not check."""
     try:
         metadata = (await client.get(result.resource, result.name, result.namespace))["metadata"]
-    except (NotFoundError, ForbiddenError):
+    except NotFoundError, ForbiddenError:
         return ""
     except ApiError as error:
         if not _is_transient(error):

@@ -57,7 +57,7 @@ def package_manager() -> str:
         return "brew"
     try:
         release = platform.freedesktop_os_release()
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         release = {}
     # The distribution comes first, because Debian has a package of dnf, and Fedora one of apt.
     for name in (release.get("ID", ""), *release.get("ID_LIKE", "").split()):

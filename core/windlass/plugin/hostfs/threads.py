@@ -8,14 +8,13 @@ import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
-T = TypeVar("T")
 _running: dict[tuple[Any, ...], Future[Any]] = {}
 """The running calls, by function and arguments. It is global, because mounts are shared by the whole process."""
 
 
-async def in_own_thread(work: Callable[..., T], *arguments: Any) -> T:
+async def in_own_thread[T](work: Callable[..., T], *arguments: Any) -> T:
     """Call `work` in a dedicated thread, and propagate its exception.
 
     The work continues if the caller is cancelled. Until it finishes, a call for the same work waits for it instead of

@@ -31,14 +31,14 @@ class ControllerContext:
     - `challenge_solvers`: the solvers of DNS-01 challenges that plugins registered, by name.
     """
 
-    client: "Client"
-    informers: "InformerFactory"
-    recorder: "EventRecorder"
-    clock: "Clock"
+    client: Client
+    informers: InformerFactory
+    recorder: EventRecorder
+    clock: Clock
     config: Mapping[str, Any] = field(default_factory=dict)
     root_ca: str = ""
-    metrics_sources: "Mapping[str, MetricsSource]" = field(default_factory=dict)
-    challenge_solvers: "Mapping[str, ChallengeSolver]" = field(default_factory=dict)
+    metrics_sources: Mapping[str, MetricsSource] = field(default_factory=dict)
+    challenge_solvers: Mapping[str, ChallengeSolver] = field(default_factory=dict)
 
 
 class Controller(Protocol):

@@ -38,7 +38,7 @@ class DeviceInfo:
     count: int = 1
     attributes: Mapping[str, str] = field(default_factory=dict, hash=False)
     numa_nodes: Sequence[int] = field(default=(), hash=False)
-    preview: "DeviceAllocation | None" = field(default=None, hash=False)
+    preview: DeviceAllocation | None = field(default=None, hash=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,8 +194,8 @@ class DeviceAccess:
     - `update_status(pod_uid)` has a pod's status built again, after the health of a claimed device has changed.
     """
 
-    client: "Client"
-    clock: "Clock"
+    client: Client
+    clock: Clock
     pods: Callable[[], Sequence[Obj]]
     devices: Callable[[], Mapping[str, Sequence[DeviceInfo]]]
     assigned: Callable[[Obj, Obj], Mapping[str, Sequence[DeviceInfo]]]

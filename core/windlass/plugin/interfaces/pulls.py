@@ -54,7 +54,7 @@ class ImageRequest:
 
     image: str
     namespace: str
-    client: "Client"
+    client: Client
     runtime: RuntimeDriver
 
 
@@ -97,11 +97,11 @@ class ImportServing(Protocol):
     The agent uses the first such provider. Both methods raise RuntimeDriverError.
     """
 
-    async def imported_images(self, client: "Client", name: str) -> Sequence[ImportedImage]:
+    async def imported_images(self, client: Client, name: str) -> Sequence[ImportedImage]:
         """Return the image of a name, or all if it is ''. Called every five minutes, and before a pull."""
         ...
 
-    async def load_imported(self, image: ImportedImage, client: "Client", runtime: RuntimeDriver) -> None:
+    async def load_imported(self, image: ImportedImage, client: Client, runtime: RuntimeDriver) -> None:
         """Import that version into the runtime, under the image's name."""
         ...
 

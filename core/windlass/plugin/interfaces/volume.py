@@ -335,9 +335,9 @@ class BrokerAccess:
     - `retry_volumes()` ends the back-off of the volumes that could not be published.
     """
 
-    client: "Client"
-    clock: "Clock"
-    recorder: "EventRecorder"
+    client: Client
+    clock: Clock
+    recorder: EventRecorder
     register: Callable[[RegisteredDriver], Awaitable[None]]
     unregister_except: Callable[[Collection[str]], Awaitable[None]]
     retry_volumes: Callable[[], None]

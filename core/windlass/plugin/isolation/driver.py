@@ -24,6 +24,7 @@ from windlass.plugin.isolation.contracts import KINDS, describe_mismatch, is_pla
 from windlass.plugin.isolation.peer import DRIVER, LostError, Peer, RemoteError
 from windlass.plugin.isolation.startup import interpreter
 from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, reject_reference
+from windlass.signatures import signature_of
 
 CALL_SECONDS = 120.0
 PING_SECONDS = 10.0
@@ -187,7 +188,7 @@ class IsolatedDriver:
     # -- calls
 
     def _method(self, name: str, declared: Any) -> Callable[..., Any]:
-        signature = inspect.signature(declared)
+        signature = signature_of(declared)
 
         async def call(*args: Any, **kwargs: Any) -> Any:
             arguments = signature.bind(self, *args, **kwargs).arguments

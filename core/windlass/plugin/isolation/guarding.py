@@ -83,7 +83,7 @@ class PluginCalls(Boundary):
         PLUGIN_FAILURES.labels(self.name, hook).inc()
         raise PluginHungError(f"plugin {self.name} has not returned from an earlier call; skipping {hook}")
 
-    def _outcome(self, hook: str, call: "_Call") -> Any:
+    def _outcome(self, hook: str, call: _Call) -> Any:
         if not call.outcome:
             self._hanging = call
             why = f"{hook} did not return within {self._deadline:g} s"
@@ -133,13 +133,13 @@ class _Worker:
         return call
 
 
-def _work(calls: "SimpleQueue[_Call | None]") -> None:
+def _work(calls: SimpleQueue[_Call | None]) -> None:
     while (call := calls.get()) is not None:
         call.run()
         del call  # an idle thread must not keep the plugin's objects alive
 
 
-def _wake(loop: asyncio.AbstractEventLoop, done: "asyncio.Future[None]") -> None:
+def _wake(loop: asyncio.AbstractEventLoop, done: asyncio.Future[None]) -> None:
     try:
         loop.call_soon_threadsafe(lambda: None if done.done() else done.set_result(None))
     except RuntimeError as error:

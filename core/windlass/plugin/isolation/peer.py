@@ -33,7 +33,7 @@ class LostError(RuntimeDriverError):
 class Remote:
     """A proxy for an object in the other process."""
 
-    def __init__(self, peer: "Peer", number: int) -> None:
+    def __init__(self, peer: Peer, number: int) -> None:
         self._peer = peer
         self._number = number
 
@@ -87,7 +87,7 @@ class Peer:
         # Context does not cross processes by itself.
         return await self._awaited(*self._begin("call", number, name, args, kwargs, dict(class_secret())))
 
-    async def _awaited(self, identifier: int, replies: "asyncio.Queue[tuple[str, Any]]") -> Any:
+    async def _awaited(self, identifier: int, replies: asyncio.Queue[tuple[str, Any]]) -> Any:
         try:
             await self._writer.drain()
             kind, value = await replies.get()
@@ -124,7 +124,7 @@ class Peer:
             if kind not in ("raise", "end"):
                 self._send("cancel", identifier)
 
-    def _begin(self, kind: str, *call: Any) -> tuple[int, "asyncio.Queue[tuple[str, Any]]"]:
+    def _begin(self, kind: str, *call: Any) -> tuple[int, asyncio.Queue[tuple[str, Any]]]:
         if self._writer.is_closing():
             raise LostError("the connection is closed")
         identifier = next(self._calls)
@@ -144,7 +144,7 @@ class Peer:
             while True:
                 size = int.from_bytes(await self._reader.readexactly(LENGTH_BYTES), "big")
                 self._dispatch(*decode(await self._reader.readexactly(size), self._import))
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             return
         except Exception as error:  # the data was not a valid message
             log.exception("plugin_connection_broken", error=repr(error))

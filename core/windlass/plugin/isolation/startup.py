@@ -15,11 +15,9 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from subprocess import PIPE
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass.parts import in_current_part
-
-T = TypeVar("T")
 
 PROBE_MEMORY_BYTES = 2 << 30
 """Address space a plugin may claim while it is imported in the probe."""
@@ -46,7 +44,7 @@ def _run_queue_seconds(task_id: int | None) -> float:
     return int(Path(f"/proc/{task_id}/schedstat").read_text().split()[1]) / 1e9
 
 
-def call_with_deadline(function: Callable[[], T], seconds: float | None) -> T:
+def call_with_deadline[T](function: Callable[[], T], seconds: float | None) -> T:
     """Call in a thread of its own and return its result, or raise what it raised (SystemExit included) or HungError."""
     outcome: list[Any] = []
 

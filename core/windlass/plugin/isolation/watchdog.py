@@ -109,7 +109,7 @@ class Plugins(Protocol):
 
 
 @contextmanager
-def watched_loop(plugins: Plugins) -> "Iterator[None]":
+def watched_loop(plugins: Plugins) -> Iterator[None]:
     """Watch the running loop for the duration of the context."""
     watchdog = LoopWatchdog(plugins.owner_of, plugins.note_stall, interrupt_seconds=plugins.interrupt_seconds)
     watchdog.start()

@@ -147,7 +147,7 @@ class Containment:
             return
         try:
             section = self._sections.validated(record.name)
-        except (ConfigError, PluginError):
+        except ConfigError, PluginError:
             return  # reported by `Sections.errors`
         let_yaml_dump_contexts()
         with TemporaryDirectory(ignore_cleanup_errors=True) as state_dir:

@@ -10,6 +10,7 @@ from typing import Any
 from windlass.plugin import hookspecs
 from windlass.plugin.introspection import NEWER_HOOKS, SPECS, Implementation, methods_of
 from windlass.plugin.loading.deprecations import DEPRECATIONS, Deprecation, Step
+from windlass.signatures import signature_of
 
 COMPLETE_DRIVERS = frozenset(
     spec.__name__
@@ -89,14 +90,14 @@ def unknown_hook_error(found: Iterable[Implementation], declared: Collection[str
 
 def accepted_arguments(function: Callable[..., Any], offered: Mapping[str, Any]) -> dict[str, Any]:
     """Return the hook arguments that an implementation takes. It may omit any of them."""
-    parameters = inspect.signature(function).parameters
+    parameters = signature_of(function).parameters
     takes_all = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values())
     return {name: value for name, value in offered.items() if takes_all or name in parameters}
 
 
 def _uses(implementation: Implementation, old: Deprecation) -> bool:
     return implementation.hook == old.hook and (
-        not old.argument or old.argument in inspect.signature(implementation.function).parameters
+        not old.argument or old.argument in signature_of(implementation.function).parameters
     )
 
 
@@ -104,7 +105,7 @@ def signature_error(implementation: Implementation) -> str:
     """Describe how an implementation of a Windlass hook differs from its spec; '' if it does not."""
     function = implementation.function
     spec = SPECS[implementation.hook]
-    arguments = accepted_arguments(function, inspect.signature(spec).parameters)
+    arguments = accepted_arguments(function, signature_of(spec).parameters)
     may_be_async = spec is hookspecs.on_startup and not implementation.is_wrapper
     if (inspect.iscoroutinefunction(function) and not may_be_async) or not _accepts(function, (), arguments):
         return f"has `{_format(function)}`, but the hook is `{_format(spec)}`"
@@ -115,7 +116,7 @@ def signature_error(implementation: Implementation) -> str:
 
 def _accepts(function: Callable[..., Any], positional: Iterable[Any], named: Mapping[str, Any]) -> bool:
     try:
-        inspect.signature(function).bind(*positional, **named)
+        signature_of(function).bind(*positional, **named)
     except TypeError:
         return False
     return True
@@ -123,7 +124,7 @@ def _accepts(function: Callable[..., Any], positional: Iterable[Any], named: Map
 
 def _format(function: Callable[..., Any]) -> str:
     """Return a function's `def` line, with unqualified type names."""
-    signature = re.sub(r"(\w+\.)+(?=[A-Z])|'", "", str(inspect.signature(function)))
+    signature = re.sub(r"(\w+\.)+(?=[A-Z])|'", "", str(signature_of(function)))
     return f"{'async ' * inspect.iscoroutinefunction(function)}def {function.__name__}{signature}"
 
 
@@ -152,10 +153,10 @@ def signature_mismatch(driver: Any, declared: Mapping[str, Callable[..., Any]]) 
     cls = driver if isinstance(driver, type) else type(driver)
     defined = {name: inspect.getattr_static(cls, name, None) for name in declared if hasattr(driver, name)}
     for name, method in defined.items():
-        parameters = inspect.signature(declared[name]).parameters
+        parameters = signature_of(declared[name]).parameters
         named = {key: None for key, parameter in parameters.items() if parameter.kind is parameter.KEYWORD_ONLY}
         if inspect.isfunction(method) and not _accepts(method, parameters.keys() - named, named):
-            actual = ", ".join(inspect.signature(method).parameters)
+            actual = ", ".join(signature_of(method).parameters)
             return f"{cls.__name__} has {name}({actual}), which is called as {name}({', '.join(parameters)})"
     return ""
 

@@ -29,6 +29,7 @@ from windlass.plugin.introspection import NEWER_HOOKS, SPECS, Implementation
 from windlass.plugin.isolation.startup import HungError, call_with_deadline
 from windlass.plugin.loading.contract import accepted_arguments, signature_error
 from windlass.plugin.loading.records import HookCall, PluginRecord, summarize
+from windlass.signatures import signature_of
 
 KEPT_CALLS = 1000
 WHOLE_CALL = "(all)"
@@ -170,7 +171,7 @@ class Dispatcher:
         def bound(values: Sequence[Any]) -> Callable[[], Any]:
             if not values:  # most hooks take no arguments, and reading a signature costs more than the call
                 return one.function
-            arguments = dict(zip(inspect.signature(spec).parameters, values, strict=False))
+            arguments = dict(zip(signature_of(spec).parameters, values, strict=False))
             if spec is hookspecs.on_startup:
                 return partial(self._start_plugin, record, one.function, arguments)
             return partial(one.function, **accepted_arguments(one.function, arguments))

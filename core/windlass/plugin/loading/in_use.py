@@ -40,7 +40,7 @@ def read_in_use(agent_dir: Path) -> dict[str, str]:
     """Return the plugin of each chosen driver; empty if the agent has not recorded any."""
     try:
         return dict(json.loads((agent_dir / NOTE).read_text()))
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return {}
 
 
@@ -58,7 +58,7 @@ def read_settings(agent_dir: Path) -> PluginsConfig | None:
     """Return the settings with which the drivers were built; None if the agent has not recorded them."""
     try:
         return PluginsConfig(**json.loads((agent_dir / SETTINGS).read_text()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         return None
 
 

@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from importlib import metadata
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from windlass.config import PluginsConfig
 from windlass.config.cluster_plugins import extend_path, read_entries
@@ -51,7 +51,7 @@ log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Owned(Generic[R]):
+class Owned[R]:
     """A registration and the name of the plugin whose configuration section it gets."""
 
     owner: str
@@ -133,7 +133,7 @@ class PluginManager:
         """Call a hook that returns nothing, with keyword arguments. A plugin that raises or hangs becomes `failed`."""
         getattr(self._dispatcher.pm.hook, hook.__name__)(**arguments)
 
-    def start(self, process: str, client: "Callable[[], Client | None]") -> Startup:
+    def start(self, process: str, client: Callable[[], Client | None]) -> Startup:
         """Call `on_startup`, and `client` if a plugin takes one. Await the result's `run` while the process runs."""
         startup = self._dispatcher.startup = Startup(client, self.section, self.calls_of)
         self.notify(hookspecs.on_startup, process=process)

@@ -31,7 +31,7 @@ def minimum_in_source(module: str) -> str | None:
     """Read a module's minimum version without importing it, which would fail first on a name that is still missing."""
     try:
         return minimum_in_text(Path(_source_file(module)).read_text(errors="replace"))
-    except (OSError, ImportError, ValueError):  # the import reports it
+    except OSError, ImportError, ValueError:  # the import reports it
         return None
 
 

@@ -93,7 +93,7 @@ def _shown(text: str) -> str:
 
 
 async def publish_node_report(
-    plugins: PluginManager, registered: Callable[[], Obj | None], client: "Client", clock: Clock
+    plugins: PluginManager, registered: Callable[[], Obj | None], client: Client, clock: Clock
 ) -> None:
     """Publish an agent's report until cancelled. `registered` returns its Node, or None until there is one."""
     while (node := registered()) is None:
@@ -107,7 +107,7 @@ async def publish_node_report(
     await _publish(partial(build_report, plugins, AGENT, name), write, clock, AGENT_CHECK_SECONDS)
 
 
-async def publish_manager_report(plugins: PluginManager, instance: str, client: "Client", clock: Clock) -> None:
+async def publish_manager_report(plugins: PluginManager, instance: str, client: Client, clock: Clock) -> None:
     """Publish a manager's report until cancelled, and then delete it."""
     build = partial(build_report, plugins, "manager", instance)
     delete = partial(client.delete, PLUGINREPORTS, report_name("manager", instance))
@@ -157,7 +157,7 @@ async def _publish(
         await clock.sleep(COMPARE_SECONDS)
 
 
-async def _write(client: "Client", report: Obj) -> None:
+async def _write(client: Client, report: Obj) -> None:
     """Create or replace a report, unless the stored one is the same."""
     try:
         stored = await client.get(PLUGINREPORTS, report["metadata"]["name"])

@@ -171,7 +171,7 @@ class _Merge:
             return set()
         try:
             last = decode(self._target.kind.schema, orjson.loads(text)).obj
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             return set()
         return set(paths(_unchanged(self._shape, last, old)))
 

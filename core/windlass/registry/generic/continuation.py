@@ -77,7 +77,7 @@ class _Snapshot:
     `size` is that of all objects, and `own_bytes` estimates those that nothing else keeps.
     """
 
-    items: "Sequence[CachedObject]"
+    items: Sequence[CachedObject]
     size: int
     own_bytes: int
     expires: float = 0.0
@@ -94,7 +94,7 @@ class Snapshots:
         self._clock = clock
         self._snapshots: OrderedDict[SnapshotKey, _Snapshot] = OrderedDict()
 
-    def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]", *, is_rebuilt: bool = False) -> None:
+    def keep(self, key: SnapshotKey, items: Sequence[CachedObject], *, is_rebuilt: bool = False) -> None:
         """Keep a list for its later pages."""
         expires = self._clock.monotonic() + (REBUILT_SECONDS if is_rebuilt else SNAPSHOT_SECONDS)
         kept = self._snapshots.pop(key, None) or self._create(key, items)
@@ -103,7 +103,7 @@ class Snapshots:
         self._snapshots[key] = kept
         self._evict()
 
-    def _create(self, key: SnapshotKey, items: "Sequence[CachedObject]") -> _Snapshot:
+    def _create(self, key: SnapshotKey, items: Sequence[CachedObject]) -> _Snapshot:
         """Return a new snapshot, and charge the previous one of its selection for the objects that have changed."""
         earlier = [other for other in self._snapshots if other[:-1] == key[:-1] and other < key]
         size = sum([len(item.encoded) for item in items])
@@ -114,7 +114,7 @@ class Snapshots:
             self._snapshots[previous].own_bytes = self._snapshots[previous].size - (size - changed)
         return _Snapshot(items, size, min(size, NEWEST_BYTES))
 
-    def find(self, key: SnapshotKey) -> "Sequence[CachedObject] | None":
+    def find(self, key: SnapshotKey) -> Sequence[CachedObject] | None:
         """Return a list, or None if it is no longer kept."""
         self._evict()
         return self._snapshots[key].items if key in self._snapshots else None

@@ -38,7 +38,7 @@ COMPACTED = (
 class Listing:
     """A page. `remaining` is None on the last page, and for lists with selectors."""
 
-    items: "Sequence[CachedObject]"
+    items: Sequence[CachedObject]
     revision: int
     continue_: str = ""
     remaining: int | None = None
@@ -54,7 +54,7 @@ class Selection:
     converted: ConvertedSelectors | None = None
     """Further selectors, for the objects that the others have selected."""
 
-    def for_cache(self, kind: KindDefinition) -> "Selection":
+    def for_cache(self, kind: KindDefinition) -> Selection:
         """Move the selectors that the watch cache cannot evaluate in this version to `converted`."""
         is_converted_by_plugin = kind.third_party and kind.versions and kind.from_storage is not None
         if kind.conversion is None and not is_converted_by_plugin:
@@ -116,7 +116,7 @@ async def wait_for_version(backend: Backend, resource_version: str) -> None:
     if revision > backend.cache.revision:
         try:
             await backend.cache.wait_revision(revision, FUTURE_TIMEOUT_SECONDS)
-        except (TimeoutError, StoreUnavailableError):
+        except TimeoutError, StoreUnavailableError:
             raise too_large_resource_version(revision, backend.cache.revision) from None
     elif not backend.cache.is_synced:  # any version is acceptable, but not a partly loaded cache
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
@@ -197,7 +197,7 @@ class Lister:
         except CompactedError:
             raise expired(COMPACTED, Token(INCONSISTENT, token.start).encode()) from None
 
-    def _page(self, items: "Sequence[CachedObject]", start: int, revision: int, options: ListOptions) -> Listing:
+    def _page(self, items: Sequence[CachedObject], start: int, revision: int, options: ListOptions) -> Listing:
         end = start + options.limit if options.limit else len(items)
         page = items[start:end]
         if end >= len(items):

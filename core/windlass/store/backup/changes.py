@@ -53,7 +53,7 @@ class Changes:
         try:
             node = orjson.loads(change.value)
             settings = [node.get("spec"), *map(node["metadata"].get, ("uid", "labels", "annotations"))]
-        except (ValueError, LookupError, AttributeError):
+        except ValueError, LookupError, AttributeError:
             return False
         self._nodes[change.key] = hash(orjson.dumps(settings))
         return self._nodes[change.key] == before

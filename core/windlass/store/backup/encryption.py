@@ -107,7 +107,7 @@ def is_intact(path: Path, passphrase: str) -> bool:
         with path.open("rb") as file:
             for _ in _decrypted_parts(file, passphrase):
                 pass
-    except (BackupError, OSError):
+    except BackupError, OSError:
         return False
     return True
 

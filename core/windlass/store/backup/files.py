@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
-from typing import IO, TypeAlias
+from typing import IO
 
 from windlass.clock import Clock
 from windlass.errors import BackupError
@@ -24,7 +24,7 @@ OPTIONS_FILE = "cluster.json"
 CONFIG_FILE = "config.toml"
 INHERITED_FILE = "inherited.json"
 PLAIN_FILES = (CREDENTIALS_FILE, OPTIONS_FILE, INHERITED_FILE)
-Write: TypeAlias = Callable[[Output], Awaitable[Summary]]
+type Write = Callable[[Output], Awaitable[Summary]]
 """One attempt at a backup."""
 
 

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import aclosing, closing, suppress
 from functools import partial
 from itertools import islice
-from typing import IO, TypeVar
+from typing import IO
 
 import orjson
 
@@ -31,7 +31,6 @@ from windlass.store.interface import (
 )
 from windlass.store.sequences import batches
 
-T = TypeVar("T")
 PAGE = 500
 BACKUP_PAGE = 16
 """A server takes backups, and a page of the largest objects must fit into its memory."""
@@ -103,7 +102,7 @@ async def _write_objects(store: Store, writer: BackupWriter, is_wanted: Callable
     return start
 
 
-async def _in_thread(write: Callable[[], T]) -> T:
+async def _in_thread[T](write: Callable[[], T]) -> T:
     """Let a write end before a cancellation closes the compressor and the file under it."""
     writing = asyncio.get_running_loop().run_in_executor(None, write)
     try:

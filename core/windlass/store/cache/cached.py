@@ -99,12 +99,12 @@ class CachedObject:
         """The same without the managed fields, which is faster."""
         return envelope.parse(self.encoded).obj
 
-    def at(self, revision: int) -> "CachedObject":
+    def at(self, revision: int) -> CachedObject:
         """Return the same object with another resourceVersion, for its DELETED event."""
         obj, managed = envelope.parse_as_sent(self.encoded)
         return CachedObject(Draft(obj, self.selectable, managed), revision, self.create_revision)
 
-    def stripped(self) -> "CachedObject":
+    def stripped(self) -> CachedObject:
         """Return a copy that has only what selectors need. Its `encoded` is empty."""
         copy = CachedObject.__new__(CachedObject)
         for name in CachedObject.__slots__:
@@ -223,7 +223,7 @@ class CacheChange:
         cached = self.new or self.old
         return cached is not None and not cached.encoded
 
-    def stripped(self) -> "CacheChange":
+    def stripped(self) -> CacheChange:
         """Return a copy whose objects have only what selectors need."""
         change = CacheChange(self.old and self.old.stripped(), self.new and self.new.stripped(), self.revision)
         for cached in (self.old, self.new):

@@ -60,7 +60,7 @@ class _Barrier:
         self.task = asyncio.create_task(work)
         self.task.add_done_callback(self._end)
 
-    def _end(self, task: "asyncio.Task[None]") -> None:
+    def _end(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled():
             task.exception()  # the readers raise it, if any are left
         self.ended.set()

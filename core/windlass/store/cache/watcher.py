@@ -35,7 +35,7 @@ class Watcher:
         namespace: str,
         labels: LabelSelector | None,
         fields: FieldSelector | None,
-        on_close: "Callable[[Watcher], None]",
+        on_close: Callable[[Watcher], None],
     ) -> None:
         self.namespace = namespace
         self.labels = None if labels is None or labels.empty else labels

@@ -34,7 +34,7 @@ log = get_logger(__name__)
 class _Commit:
     operation: Request
     size_bytes: int
-    future: "asyncio.Future[int]"
+    future: asyncio.Future[int]
 
 
 class Committer:

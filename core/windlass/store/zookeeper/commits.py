@@ -196,7 +196,7 @@ class Committer:
         except ReplyLostError:
             await self._connection.wait_connected()
             revision = await self._settle(commit_id, segment, start)
-        except (KeyExistsError, RevisionMismatchError, GuardError):
+        except KeyExistsError, RevisionMismatchError, GuardError:
             await self._drop_blob(blob)
             raise
         state.in_doubt = False

@@ -109,7 +109,7 @@ class Connection:
                 async with asyncio.timeout_at(deadline):
                     await self.wait_connected()
 
-    def send(self, request: Any) -> "asyncio.Future[Reply]":
+    def send(self, request: Any) -> asyncio.Future[Reply]:
         """Send a request. Replies arrive in the order of the requests. The future never fails."""
         if not self.connected or self._wire is None:
             raise DisconnectedError("the connection to ZooKeeper is suspended")
@@ -206,7 +206,7 @@ class Connection:
             await wire.ended
         self._zxid = max(self._zxid, wire.zxid)
 
-    def _on_disconnect(self, _ended: "asyncio.Future[None]") -> None:
+    def _on_disconnect(self, _ended: asyncio.Future[None]) -> None:
         if not self._closed:
             self._online.clear()
             self._lost_at = asyncio.get_running_loop().time()

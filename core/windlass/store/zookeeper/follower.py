@@ -81,7 +81,7 @@ class Follower:
             self._must_read = True
             self._wake.set()
 
-    async def follow(self, since: int) -> AsyncGenerator[Change | Progress, None]:
+    async def follow(self, since: int) -> AsyncGenerator[Change | Progress]:
         """Yield all changes after a revision. Raises CompactedError; StoreUnavailableError when closed."""
         self._revision = since
         located = False

@@ -46,7 +46,7 @@ class Reply(NamedTuple):
             raise UnusableStoreError(CREDENTIALS_REJECTED) from self.error
         raise self.error
 
-    def shifted(self, offset: int) -> "Reply":
+    def shifted(self, offset: int) -> Reply:
         """Convert the zxids of the reply, and of a znode's stat in it, to revisions."""
         value = self.value
         if isinstance(value, ZnodeStat):

@@ -68,7 +68,7 @@ class Wire(asyncio.Protocol):
         if credentials:
             (await self.send(Auth(0, "digest", credentials), AUTH_XID)).get()
 
-    def send(self, request: Any, xid: int = 0) -> "asyncio.Future[Reply]":
+    def send(self, request: Any, xid: int = 0) -> asyncio.Future[Reply]:
         """Send a request. The future never fails."""
         if not xid:
             xid = self._xid = self._xid % MAX_XID + 1
@@ -107,7 +107,7 @@ class Wire(asyncio.Protocol):
         if frames and self._transport is not None and not self._transport.is_closing():
             self._transport.write(b"".join(frames))
 
-    def _submit(self, xid: int, request: Any) -> "asyncio.Future[Reply]":
+    def _submit(self, xid: int, request: Any) -> asyncio.Future[Reply]:
         reply: asyncio.Future[Reply] = self._loop.create_future()
         if self.ended.done():
             reply.set_result(Reply(None, self.zxid, ConnectionLoss()))
@@ -178,6 +178,6 @@ class Wire(asyncio.Protocol):
             watcher()
 
 
-def _resolve(future: "asyncio.Future[Reply]", reply: Reply) -> None:
+def _resolve(future: asyncio.Future[Reply], reply: Reply) -> None:
     if not future.done():  # otherwise the caller has timed out or was cancelled
         future.set_result(reply)

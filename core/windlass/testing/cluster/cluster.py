@@ -135,7 +135,7 @@ class InProcessCluster:
         return f"https://{HOST}:{self._running().port}"
 
     @property
-    def unused_plugins(self) -> "list[str]":
+    def unused_plugins(self) -> list[str]:
         """A message for each part of the requested plugins that cannot take effect in this cluster."""
         return self._running().unused
 
@@ -168,7 +168,7 @@ class InProcessCluster:
 
     # -- objects
 
-    def apply(self, *manifests: Mapping[str, Any] | str | Path) -> "list[Obj]":
+    def apply(self, *manifests: Mapping[str, Any] | str | Path) -> list[Obj]:
         """Create or patch the objects of mappings, YAML texts or files, and return them. Each may be a `List`.
 
         The default namespace is `default`. A field that an earlier call set and this one omits is removed. What
@@ -203,16 +203,16 @@ class InProcessCluster:
         return self.run(lambda client: objects.get(client, plural, name, namespace))
 
     @overload
-    def list(self, plural: str, namespace: str = "default", *, label_selector: str = "") -> "list[Obj]": ...
+    def list(self, plural: str, namespace: str = "default", *, label_selector: str = "") -> list[Obj]: ...
 
     @overload
     def list(
         self, plural: Resource[ObjectT], namespace: str = "default", *, label_selector: str = ""
-    ) -> "list[ObjectT]": ...
+    ) -> list[ObjectT]: ...
 
     def list(
         self, plural: str | Resource[ObjView], namespace: str = "default", *, label_selector: str = ""
-    ) -> "list[Any]":
+    ) -> list[Any]:
         """Return all objects of a namespace; '' means all namespaces."""
         return self.run(lambda client: objects.list_all(client, plural, namespace, label_selector))
 

@@ -56,7 +56,7 @@ class Expectation:
         """Return whether the condition is true. A missing field counts as false."""
         try:
             return bool(self.condition(obj))
-        except (KeyError, IndexError):
+        except KeyError, IndexError:
             return False
 
     def timeout_error(self, last: Obj, seconds: float) -> UnmetError:

@@ -6,11 +6,11 @@ if the connection is refused. Servers must listen at 10.201.7.2 and 10.201.7.3, 
 """
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from windlass.plugin.interfaces.proxy import PodPorts, ProxyDriver, Served, ServiceKey, ServiceState
 
-Reach: TypeAlias = Callable[[str, int], Awaitable[str | None]]
+type Reach = Callable[[str, int], Awaitable[str | None]]
 POD_CIDR = "10.201.7.0/28"
 SERVICE_CIDR = "10.96.0.0/16"
 NODE = "node-1"

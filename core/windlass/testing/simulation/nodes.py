@@ -158,7 +158,7 @@ class SimulatedNodes:
                 return await self._terminate_when_due(pod)
             elif phase in (None, "Pending", "Running"):  # running but not ready, because its node was marked as lost
                 await self._report(pod, running_status(pod, rfc3339(self._clock.now())))
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return None  # the change arrives as a watch event
         return None
 

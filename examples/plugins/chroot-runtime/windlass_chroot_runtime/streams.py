@@ -20,7 +20,7 @@ class CommandStream:
         self._process = process
 
     @classmethod
-    async def begin(cls, command: Sequence[str], *, stdin: bool) -> "CommandStream":
+    async def begin(cls, command: Sequence[str], *, stdin: bool) -> CommandStream:
         """Start the command."""
         pipe = asyncio.subprocess.PIPE
         nothing = asyncio.subprocess.DEVNULL

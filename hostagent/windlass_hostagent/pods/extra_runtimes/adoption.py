@@ -27,7 +27,7 @@ REPORT_SECONDS = 300.0
 class LateAdoption:
     """`unlisted` has the runtimes that may have sandboxes which the agent does not know."""
 
-    def __init__(self, context: AgentContext, router: "MonitoredRouter") -> None:
+    def __init__(self, context: AgentContext, router: MonitoredRouter) -> None:
         self._context = context
         self._router = router
         empty = {name for name, unbuilt in router.unbuilt.items() if not unbuilt.may_have_pods}
@@ -96,7 +96,7 @@ class LateAdoption:
         """Return the handler of a pod's RuntimeClass, or all runtimes if the pod may have started with another."""
         try:
             found = await self._context.fetch("RuntimeClass", "", pod["spec"]["runtimeClassName"])
-        except (ApiError, OSError):
+        except ApiError, OSError:
             found = None
         if found is None:
             return set(self.unlisted)

@@ -70,7 +70,7 @@ async def _sandboxes(context: AgentContext) -> tuple[list[SandboxStatus], bool]:
     try:
         for name in router.names:
             found += await within(context.clock, EXTRA_RUNTIME_SECONDS, router.sandboxes_of(name))
-    except (RuntimeDriverError, TimeoutError):
+    except RuntimeDriverError, TimeoutError:
         return found, False
     return found, True
 

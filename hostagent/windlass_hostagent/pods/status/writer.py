@@ -78,5 +78,5 @@ class StatusWriter:
             await self._context.client.delete(
                 PODS, meta["name"], meta["namespace"], grace_period_seconds=0, uid=meta["uid"]
             )
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             log.debug("pod_already_gone", namespace=meta["namespace"], pod=meta["name"])

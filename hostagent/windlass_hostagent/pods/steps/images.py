@@ -67,7 +67,7 @@ class ImagePuller:
         self._extras: dict[str, ImagePuller] = {}
         self._unserved: asyncio.Queue[ImagePuller] = asyncio.Queue()
 
-    def for_runtime(self, name: str, runtime: RuntimeDriver) -> "ImagePuller":
+    def for_runtime(self, name: str, runtime: RuntimeDriver) -> ImagePuller:
         """Return the puller of an extra runtime. This one's `run` serves it too.
 
         It has its own queue, so that pulls that hang there delay no other runtime's.

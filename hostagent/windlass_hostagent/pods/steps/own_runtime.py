@@ -12,7 +12,7 @@ if TYPE_CHECKING:  # most nodes never load the router
     from windlass_hostagent.pods.runtime_router import RuntimeRouter
 
 
-def as_router(runtime: RuntimeDriver) -> "RuntimeRouter | None":
+def as_router(runtime: RuntimeDriver) -> RuntimeRouter | None:
     """Return the router, or None on a node without extra runtimes."""
     return cast("RuntimeRouter", runtime) if hasattr(runtime, "extra_with") else None
 
@@ -27,7 +27,7 @@ def monitored(runtime: RuntimeDriver, clock: Clock) -> RuntimeDriver:
     return cast("RuntimeDriver", MonitoredRouter(router, clock))
 
 
-def as_monitored(runtime: RuntimeDriver) -> "MonitoredRouter | None":
+def as_monitored(runtime: RuntimeDriver) -> MonitoredRouter | None:
     """Return the router that `monitored` has created, or None on a node without extra runtimes."""
     return cast("MonitoredRouter", runtime) if hasattr(runtime, "sandboxes_of") else None
 

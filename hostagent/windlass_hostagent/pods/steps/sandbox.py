@@ -156,7 +156,7 @@ async def _run(context: AgentContext, pod: Obj, config: SandboxConfig) -> str:
 
     try:
         return await context.runtime.run_attached_pod_sandbox(config, attach)
-    except (RuntimeDriverError, NetworkDriverError):
+    except RuntimeDriverError, NetworkDriverError:
         for sandbox in attached:
             with suppress(NetworkDriverError):  # the next agent frees every address that has no sandbox
                 await network.detach(context, sandbox)

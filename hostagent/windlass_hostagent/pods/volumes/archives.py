@@ -119,7 +119,7 @@ def _digest(volume: str, name: str) -> str | None:
                 return hashlib.file_digest(file, "sha256").hexdigest()
     except FileNotFoundError:
         return None
-    except (NotADirectoryError, beneath.OutsideError):
+    except NotADirectoryError, beneath.OutsideError:
         return "other"
 
 

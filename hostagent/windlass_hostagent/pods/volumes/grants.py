@@ -131,7 +131,7 @@ class NodeGrants:
         """Take a grant again that a restore or an edit has removed. Another node would have left the annotation."""
         try:
             volume = await self._client.get(PERSISTENTVOLUMES, name)
-        except (ForbiddenError, NotFoundError):  # the node's pods or the volume were deleted
+        except ForbiddenError, NotFoundError:  # the node's pods or the volume were deleted
             return False
         if GRANTED_TO in annotations_of(volume):
             return holder_of(volume) == self._node_name()

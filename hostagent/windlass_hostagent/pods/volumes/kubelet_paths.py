@@ -37,7 +37,7 @@ def recorded(pod_dir: Path) -> Path | None:
     """Return the kubelet's directory for the pod that has `pod_dir` in the data directory, or None."""
     try:
         return (pod_dir / RECORD).readlink()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
 
 
@@ -86,7 +86,7 @@ def move(pod_dir: Path, folder: Path) -> None:
             bind_subpath(str(folder), str(point), destination / point)
         former.symlink_to(destination)
         _exchange(former, folder)
-    except (OSError, VolumeDriverError):
+    except OSError, VolumeDriverError:
         _remove_mount_points(destination)
         raise
     with suppress(OSError):  # if one is busy, `hide` removes it

@@ -648,5 +648,5 @@ def _names(path: Path) -> list[str]:
     """List a directory. A missing one is empty."""
     try:
         return sorted(entry.name for entry in path.iterdir())
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []

@@ -82,5 +82,5 @@ def host_paths(template: ObjView, workload: ObjView) -> Iterator[HostPath]:
 def _saved_copy(workload: ObjView, path: str) -> str:
     try:
         return str(json.loads(annotations_of(workload)[SAVED_PATHS])[path])
-    except (LookupError, TypeError, ValueError):  # any tenant can write it
+    except LookupError, TypeError, ValueError:  # any tenant can write it
         return ""

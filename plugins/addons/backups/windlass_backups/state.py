@@ -3,7 +3,6 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TypeVar
 
 from windlass import Obj, ObjView
 from windlass.clock import is_future
@@ -12,8 +11,6 @@ from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.names import FINISHED, Phase, phase_of, schedule_of
 from windlass_backups.ordering import order_of, time_of
-
-View = TypeVar("View", bound=ObjView)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,13 +50,13 @@ def claim_state(claim: ObjView, backups: Iterable[Obj], now: datetime) -> ClaimB
     )
 
 
-def repositories_for(namespace: ObjView, repositories: Iterable[View]) -> list[View]:
+def repositories_for[View: ObjView](namespace: ObjView, repositories: Iterable[View]) -> list[View]:
     """Return the repositories that a namespace may use, oldest first."""
     allowed = [repository for repository in repositories if _selects(repository, "namespaceSelector", namespace)]
     return sorted(allowed, key=lambda found: (found["metadata"]["creationTimestamp"], found["metadata"]["name"]))
 
 
-def choose_repository(backup: ObjView, namespace: ObjView, repositories: Iterable[View]) -> View | None:
+def choose_repository[View: ObjView](backup: ObjView, namespace: ObjView, repositories: Iterable[View]) -> View | None:
     """Return the repository of a new backup, or None if its namespace may not use the one it names, or any."""
     wanted = (backup.get("spec") or {}).get("repository")
     allowed = repositories_for(namespace, repositories)

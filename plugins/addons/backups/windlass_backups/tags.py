@@ -54,7 +54,7 @@ def backup_of(snapshot: Snapshot, repository_name: str) -> Obj | None:
     try:
         backup = _describe(snapshot, repository_name)
         VolumeBackup().load(backup)
-    except (KeyError, TypeError, ValueError, RecursionError, ValidationError):
+    except KeyError, TypeError, ValueError, RecursionError, ValidationError:
         return None
     names = (backup["metadata"]["name"], backup["metadata"]["namespace"])
     return backup if all(re.fullmatch(NAME_PATTERN, name) for name in names) else None

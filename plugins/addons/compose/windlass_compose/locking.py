@@ -123,7 +123,7 @@ class ProjectLock:
         patch: Obj = {"metadata": {"uid": self._uid}, "spec": {"renewTime": now}}
         try:
             await client.patch(LEASES, self._name, patch, self._scope.namespace)
-        except (NotFoundError, ConflictError, InvalidError):
+        except NotFoundError, ConflictError, InvalidError:
             return False
         except ForbiddenError as error:
             self._report_denial(error)

@@ -205,5 +205,5 @@ def _configures_proxy(draft: Draft) -> bool:
 def _requested_names(service: Obj) -> list[str]:
     try:
         return list(map(str, json.loads(annotations_of(service)[DOCKER_PRESENCE])["names"].values()))
-    except (KeyError, ValueError, TypeError, AttributeError, RecursionError):  # any tenant can write it
+    except KeyError, ValueError, TypeError, AttributeError, RecursionError:  # any tenant can write it
         return []

@@ -58,6 +58,6 @@ def _git(directory: str, *arguments: str) -> str:
     command = ["git", "-C", directory, *arguments]
     try:
         done = subprocess.run(command, capture_output=True, timeout=GIT_SECONDS, check=False)  # noqa: S603
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return os.fsdecode(done.stdout).strip()

@@ -19,7 +19,7 @@ def forget_machines(restore: Restore) -> None:
         if PROJECT_LABEL in labels_of(record) and KEY in (record.get("data") or ()):
             try:
                 record["data"][KEY] = _moved(record["data"][KEY], moving, restore.node_name)
-            except (AttributeError, TypeError, ValueError):
+            except AttributeError, TypeError, ValueError:
                 restore.warnings.append(f"ConfigMap {restore.name_of(record)} is damaged, and may name a lost node")
     for claim in restore.objects.of(PERSISTENTVOLUMECLAIMS):
         if PROJECT_LABEL in labels_of(claim) and claim["metadata"]["name"] == HOST_CLAIM:

@@ -27,7 +27,7 @@ class Check:
 
     name: str
     resource: Resource[Any]
-    examine: Callable[[Any, "ClusterReader"], Iterable[Finding] | AsyncIterable[Finding]]
+    examine: Callable[[Any, ClusterReader], Iterable[Finding] | AsyncIterable[Finding]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -276,7 +276,7 @@ class ClusterReader:
         try:
             async with asyncio.timeout(NODE_REQUEST_SECONDS):
                 return (await self._client.raw("GET", path, params=params)).body
-        except (BadRequestError, NotFoundError):  # the pod has changed since it was read, or has nothing to show
+        except BadRequestError, NotFoundError:  # the pod has changed since it was read, or has nothing to show
             return None
         except ApiError as error:
             raise self.skip(resource, error.message) from error

@@ -31,11 +31,11 @@ class ScheduledBackupsRoute:
         resp.media = {"items": [own, *({"server": url, **task.result()} for url, task in others.items())]}
 
 
-async def _state_of(client: "Client", timeout_seconds: float | None) -> Obj:
+async def _state_of(client: Client, timeout_seconds: float | None) -> Obj:
     try:
         async with asyncio.timeout(timeout_seconds):
             response = await client.raw("GET", "/readyz", params={"verbose": "true"})
-    except (ApiError, TimeoutError):
+    except ApiError, TimeoutError:
         return {"state": "unknown"}
     for line in response.body.decode(errors="replace").splitlines():  # warnings come first
         if line.startswith(FAILED):

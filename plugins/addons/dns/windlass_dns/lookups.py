@@ -77,7 +77,7 @@ async def _check_address(address: str, port: int, record: Record) -> str | None:
     query = dns.message.make_query(record.name, "TXT", use_edns=0, flags=0)
     try:
         response, _used_tcp = await dns.asyncquery.udp_with_fallback(query, address, QUERY_SECONDS, port)
-    except (OSError, EOFError, dns.exception.DNSException):
+    except OSError, EOFError, dns.exception.DNSException:
         return None
     if not response.flags & dns.flags.AA:
         return f"is not authoritative for {record.name} ({dns.rcode.to_text(response.rcode())})"

@@ -111,7 +111,7 @@ class Session:
         raise ProviderError(redacted(text, self._credentials.values())[:MAX_ERROR_CHARS], retry_after_seconds=seconds)
 
 
-def _contained(work: Callable[[], T]) -> T:
+def _contained[T](work: Callable[[], T]) -> T:
     with contained():
         return work()
 

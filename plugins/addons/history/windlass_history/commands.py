@@ -35,7 +35,7 @@ class Moment(Seconds):
             if is_date and self._is_end:
                 moment += timedelta(days=1)
             return max(moment.timestamp(), 0)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             self.fail(f"{value!r} is neither a duration such as 7d, nor a time such as 2030-01-31 or 2030-01-31T06:00")
 
 

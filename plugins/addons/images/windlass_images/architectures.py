@@ -17,7 +17,7 @@ async def node_architectures(client: Client) -> list[str]:
     """Return the architecture of each Node, or the API server's if the user may not list Nodes. Raises ApiError."""
     try:
         nodes = await client.list(NODES, metadata_only=True)
-    except (ForbiddenError, NotFoundError):
+    except ForbiddenError, NotFoundError:
         platform = str(orjson.loads((await client.raw("GET", "/version")).body).get("platform", ""))
         return [platform.removeprefix("linux/")] if platform else []
     return _architectures_of(nodes["items"])

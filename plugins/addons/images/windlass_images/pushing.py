@@ -94,7 +94,7 @@ async def ensure_namespace(client: Client, namespace: str) -> None:
 async def _exists(transport: Transport, path: str, blob: Blob) -> bool:
     try:
         await send(transport, HttpRequest("HEAD", f"{path}/blobs/{blob.digest}"))
-    except (NotFoundError, ForbiddenError):  # a response to HEAD has no message, so the upload reports the cause
+    except NotFoundError, ForbiddenError:  # a response to HEAD has no message, so the upload reports the cause
         return False
     return True
 

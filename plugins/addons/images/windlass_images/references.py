@@ -61,7 +61,7 @@ class PushedReference:
         """What selects the manifest. A digest takes precedence over a tag."""
         return self.digest or self.tag
 
-    def pinned(self, digest: str) -> "PushedReference":
+    def pinned(self, digest: str) -> PushedReference:
         """Return the reference to a digest in the same repository."""
         return PushedReference(self.namespace, self.name, digest=digest)
 

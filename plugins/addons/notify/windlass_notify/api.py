@@ -24,7 +24,7 @@ async def diagnose_object(client: Client, kind: str, namespace: str, name: str) 
     """Return the diagnosis of one object, or None if the object or its kind does not exist. Raises ApiError."""
     try:
         return await diagnose(client, kind=kind, namespace=namespace, name=name)
-    except (NotFoundError, BadRequestError):
+    except NotFoundError, BadRequestError:
         return None
 
 

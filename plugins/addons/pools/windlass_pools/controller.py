@@ -171,7 +171,7 @@ class PoolController:
         """Return whether a step has succeeded. The next sync repeats it from the stored state."""
         try:
             await step
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return False
         except (WindlassError, OSError) as error:
             log.warning("pool_sync_failed", error=str(error))

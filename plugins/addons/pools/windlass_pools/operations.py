@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import TypeVar
 
 from windlass import Clock, WindlassError
 
@@ -18,7 +18,7 @@ def backoff_seconds(failures: int, most: float = MAX_RETRY_SECONDS) -> float:
 
 
 @dataclass
-class Operation(Generic[T]):
+class Operation[T]:
     """One call. Its times are on the monotonic clock. `failures` counts it and the failed calls just before it."""
 
     started: float

@@ -289,7 +289,7 @@ class InformerClient(Client):
 
     async def watch(
         self, resource: Resource[Any], namespace: str = "", **options: Any
-    ) -> AsyncGenerator[WatchEvent[Any], None]:
+    ) -> AsyncGenerator[WatchEvent[Any]]:
         """See `Client`."""
         params = {name: options.get(option, "") for option, name in WATCH_PARAMS.items()}
         target = _Target(resource.qualified, namespace if resource.namespaced else "")

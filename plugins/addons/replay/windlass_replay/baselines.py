@@ -46,7 +46,7 @@ class _Free(NamedTuple):
         amounts = (self.cpu_millis, task.cpu_millis), (self.memory_bytes, task.memory_bytes), (gpus, task.gpus)
         return min((free // needed for free, needed in amounts if needed), default=UNLIMITED_PODS)
 
-    def after(self, task: TraceTask, devices: list[int], sign: int) -> "_Free":
+    def after(self, task: TraceTask, devices: list[int], sign: int) -> _Free:
         """Return what is free after a pod is added (1) or removed (-1)."""
         gpus = list(self.gpus)
         for number in devices:

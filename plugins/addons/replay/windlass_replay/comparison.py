@@ -33,7 +33,7 @@ _inherited: list[Callable[[], Obj]] = []
 def compare(  # noqa: PLR0913 - the command's options, each by keyword
     workload: Workload | Sequence[str | Path],
     policy_names: Sequence[str],
-    plugins: "PluginManager",
+    plugins: PluginManager,
     *,
     mode: str | None = None,
     load: float | None = None,

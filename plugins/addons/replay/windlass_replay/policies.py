@@ -28,7 +28,7 @@ class Policy:
     is_baseline: bool = False
 
 
-def find_policy(name: str, plugins: "PluginManager") -> Policy:
+def find_policy(name: str, plugins: PluginManager) -> Policy:
     """Return a policy. Raises ConfigError with the valid names, or PluginError.
 
     `default` has the built-in plugins alone, as configured, so that an installed plugin can be compared with it. The
@@ -64,7 +64,7 @@ def find_policy(name: str, plugins: "PluginManager") -> Policy:
 
 
 def _displaced_by(
-    third_party: Sequence[SchedulerPluginRegistration], plugins: "PluginManager"
+    third_party: Sequence[SchedulerPluginRegistration], plugins: PluginManager
 ) -> list[SchedulerPluginRegistration]:
     """Return the built-in plugins that these replace."""
     names = {registration.name for registration in third_party}

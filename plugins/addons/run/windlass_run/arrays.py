@@ -62,7 +62,7 @@ def trial_number(job: Obj, index: int) -> int:
     """Return the number by which the user knows the trial or rank with an index."""
     try:
         return parse_trials(annotations_of(job)[ANNOTATION]).numbers[index]
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return index
 
 

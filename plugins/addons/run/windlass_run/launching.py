@@ -86,7 +86,7 @@ def layout_of(job: Obj) -> Layout | None:
         layout = Layout(*(values[name] for name in Layout._fields))
         if layout.language in INTERPRETERS and all(map(posixpath.isabs, [layout.root, *layout.outputs])):
             return layout
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         pass
     raise WindlassError(f"the annotation {names.LAUNCHER} of the Job is damaged, or from a later version of Windlass")
 

@@ -226,7 +226,7 @@ def _converted(table: Mapping[str, Any], place: str) -> dict[str, Any]:
             continue
         try:
             values[name] = KEYS[name][0](value)
-        except (ValueError, TypeError, click.BadParameter):
+        except ValueError, TypeError, click.BadParameter:
             shown = ", ".join(map(str, value)) if isinstance(value, list | tuple) else value
             raise ConfigError(f"{place}{key} must be {KEYS[name][1]}, not {shown!r}") from None
     return values

@@ -23,7 +23,7 @@ async def check_queue(client: Client, job: Obj) -> None:
     params = {"namespace": job["metadata"]["namespace"], "only": "queues"}
     try:
         queues = orjson.loads((await client.raw("GET", QUEUES_PATH, params=params)).body)["queues"]
-    except (ForbiddenError, NotFoundError):
+    except ForbiddenError, NotFoundError:
         return
     for queue in queues:
         if queue["name"] == name or (name is None and queue["default"]):
@@ -60,7 +60,7 @@ def delivery_warnings(scope: Scope) -> list[str]:
     fix = f"an administrator can run `windlass notify add NAME URL --for-namespace {scope.namespace}`"
     try:
         found = scope.read(f"{NOTIFY_PATH}/{scope.namespace}")
-    except (ForbiddenError, NotFoundError):
+    except ForbiddenError, NotFoundError:
         return ["warning: no message will be sent: an administrator must first install the add-on notify"]
     if found["targets"]:
         return []

@@ -35,7 +35,7 @@ async def lacks_tools(client: Client, job: Obj) -> bool | None:
             while not (states.has_ended(pod) or states.waiting_reason({"spec": {}}, [pod])):
                 await asyncio.sleep(POLL_SECONDS)
                 pod = await client.get(PODS, name, namespace)
-    except (ApiError, TimeoutError):  # the run itself reports what keeps it from starting
+    except ApiError, TimeoutError:  # the run itself reports what keeps it from starting
         return None
     finally:
         with suppress(ApiError):

@@ -45,7 +45,7 @@ class PodSecuritySchema(Schema):
     )
 
 
-def build(context: DriverContext) -> "PodSecurity":
+def build(context: DriverContext) -> PodSecurity:
     """Build the plugin from its section."""
     from windlass_admission.pod_security.admission import Exemptions, PodSecurity, Policy  # noqa: PLC0415
 

@@ -7,13 +7,13 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache, partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from windlass.apimachinery.names import APPARMOR_PREFIX
 from windlass_admission.pod_security.levels import LEVELS
 
-Spec: TypeAlias = Mapping[str, Any]
-Check: TypeAlias = Callable[[Spec, Mapping[str, str]], str]
+type Spec = Mapping[str, Any]
+type Check = Callable[[Spec, Mapping[str, str]], str]
 
 LATEST = sys.maxsize
 """The minor version that selects the newest rules."""

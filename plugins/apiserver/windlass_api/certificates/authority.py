@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from windlass.auth.pki import CertificateAuthority
 
 
-def load_authority(pki: Path, lifetime_seconds: float) -> "CertificateAuthority":
+def load_authority(pki: Path, lifetime_seconds: float) -> CertificateAuthority:
     """Return the cluster's CA. Raises 503 if this server does not have its key."""
     from windlass.auth.pki import CertificateAuthority  # noqa: PLC0415 - imports cryptography, which is slow
 

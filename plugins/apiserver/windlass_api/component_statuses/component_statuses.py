@@ -97,7 +97,7 @@ class ComponentStatusHandler:
         try:
             async with asyncio.timeout(self._timeout_seconds):
                 await self._backend.store.ping()
-        except (WindlassError, TimeoutError):
+        except WindlassError, TimeoutError:
             return "the store does not respond: see /readyz and the API server's log"
         return ""
 

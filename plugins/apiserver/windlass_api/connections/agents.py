@@ -111,7 +111,7 @@ class AgentConnections:
     @asynccontextmanager
     async def get(
         self, node: Mapping[str, Any], path: Sequence[str], params: Mapping[str, str]
-    ) -> AsyncIterator["aiohttp.ClientResponse"]:
+    ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Send a GET to an agent. Raises the agent's 400, 404, 429 or 500, or 503 if it is unreachable."""
         await preload("aiohttp")
         import aiohttp  # noqa: PLC0415 - see above
@@ -131,7 +131,7 @@ class AgentConnections:
     @asynccontextmanager
     async def websocket(
         self, node: Mapping[str, Any], path: Sequence[str], query: str, protocols: Sequence[str]
-    ) -> AsyncIterator["aiohttp.ClientWebSocketResponse"]:
+    ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
         """Open a WebSocket to an agent. Leaving the context aborts the connection. Raises as `get` does."""
         await preload("aiohttp")
         import aiohttp  # noqa: PLC0415 - see above
@@ -174,7 +174,7 @@ class AgentConnections:
                 await unused.close()
 
 
-def _websocket_session() -> "aiohttp.ClientSession":
+def _websocket_session() -> aiohttp.ClientSession:
     import aiohttp  # noqa: PLC0415 - see above
 
     return aiohttp.ClientSession(
@@ -185,8 +185,8 @@ def _websocket_session() -> "aiohttp.ClientSession":
 
 
 async def reject_redirects(
-    request: "aiohttp.ClientRequest", handler: "aiohttp.ClientHandlerType"
-) -> "aiohttp.ClientResponse":
+    request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
     """Treat a redirect as a failed handshake.
 
     `ws_connect` would follow it with our certificate, and has no option for it.
@@ -230,14 +230,14 @@ def agent_error(status: int, message: str) -> ApiError:
     return InternalServerError(f"the host agent returned {status}: {message or f'HTTP status {status}'}")
 
 
-def _header(error: "aiohttp.WSServerHandshakeError", name: str) -> str:
+def _header(error: aiohttp.WSServerHandshakeError, name: str) -> str:
     return error.headers.get(name, "") if error.headers is not None else ""
 
 
-async def _read_error(response: "aiohttp.ClientResponse") -> ApiError:
+async def _read_error(response: aiohttp.ClientResponse) -> ApiError:
     text = (await response.content.read(MAX_ERROR_BYTES)).decode("utf-8", "replace").strip()
     try:
         text = str(orjson.loads(text)["message"])
-    except (orjson.JSONDecodeError, KeyError, TypeError):
+    except orjson.JSONDecodeError, KeyError, TypeError:
         text = text or f"HTTP status {response.status}"
     return agent_error(response.status, text)

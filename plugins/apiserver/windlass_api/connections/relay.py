@@ -30,7 +30,7 @@ class Relay:
     """Connects a client to a backend. The caller aborts the backend's connection afterwards."""
 
     def __init__(
-        self, peer: WebSocketPeer | SpdyChannels, backend: "aiohttp.ClientWebSocketResponse", idle_seconds: float
+        self, peer: WebSocketPeer | SpdyChannels, backend: aiohttp.ClientWebSocketResponse, idle_seconds: float
     ) -> None:
         self._peer = peer
         self._backend = backend

@@ -89,7 +89,7 @@ class ReverseProxy:
             raise
 
     async def _exchange(
-        self, session: "aiohttp.ClientSession", request: ApiRequest, target: ProxyTarget
+        self, session: aiohttp.ClientSession, request: ApiRequest, target: ProxyTarget
     ) -> ApiResponse | Stream:
         from yarl import URL  # noqa: PLC0415 - comes with aiohttp
 
@@ -133,7 +133,7 @@ class ReverseProxy:
 
         return Stream(run, content_type, headers, close, response.status)
 
-    async def _upgrade(self, session: "aiohttp.ClientSession", request: ApiRequest, target: ProxyTarget) -> Upgraded:
+    async def _upgrade(self, session: aiohttp.ClientSession, request: ApiRequest, target: ProxyTarget) -> Upgraded:
         import aiohttp  # noqa: PLC0415 - see above
         from yarl import URL  # noqa: PLC0415 - comes with aiohttp
 
@@ -164,12 +164,12 @@ class ReverseProxy:
         return Upgraded(run, backend.protocol or "", close=close)
 
 
-def _is_page(response: "aiohttp.ClientResponse", encoding: str) -> bool:
+def _is_page(response: aiohttp.ClientResponse, encoding: str) -> bool:
     """Return whether the body is a whole HTML page that can be decoded."""
     return response.content_type == "text/html" and response.status != 206 and encoding in ENCODINGS
 
 
-async def _rewritten_page(content: "aiohttp.StreamReader", links: Links, encoding: str) -> bytes:
+async def _rewritten_page(content: aiohttp.StreamReader, links: Links, encoding: str) -> bytes:
     """Read a page and rewrite its links. If it is too large, return the part that was read, unchanged."""
     body = bytearray()
     while len(body) <= MAX_PAGE_BYTES:

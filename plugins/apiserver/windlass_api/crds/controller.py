@@ -122,7 +122,7 @@ class CrdController:
         """Reconcile a CRD without letting its errors block the others. Store errors propagate."""
         try:
             return await self._reconcile(definition, members)
-        except (StoreUnavailableError, UnknownOutcomeError):
+        except StoreUnavailableError, UnknownOutcomeError:
             raise
         except Exception as error:
             trace = None if isinstance(error, ApiError) else error

@@ -87,7 +87,7 @@ class FlowControlObjects:
         key = f"{kind.storage_prefix}_/{name}"
         try:
             await (store.create(key, value) if revision is None else store.update(key, value, revision=revision))
-        except (KeyExistsError, RevisionMismatchError):
+        except KeyExistsError, RevisionMismatchError:
             log.debug("changed_by_another_server", key=key)
 
     def _with_condition(self, schema: Obj) -> Obj:

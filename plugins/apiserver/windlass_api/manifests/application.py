@@ -56,7 +56,7 @@ class Application:
     """Whether the application was applied by 0.3.0, so that members without this label may belong to it."""
 
     @classmethod
-    def of(cls, obj: Obj) -> "Application":
+    def of(cls, obj: Obj) -> Application:
         """Return what a stored object records."""
         match = _RECORD.fullmatch(labels_of(obj).get(APPLICATION, ""))
         if match is None:

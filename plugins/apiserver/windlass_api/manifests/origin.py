@@ -26,7 +26,7 @@ class Origin:
     ignores_directory: bool = False
 
     @classmethod
-    def parse(cls, text: str, *, deletes_data: bool = False) -> "Origin":
+    def parse(cls, text: str, *, deletes_data: bool = False) -> Origin:
         """Return the origin of a JSON object of strings. Raises 400."""
         try:
             given = orjson.loads(text or "{}")

@@ -114,7 +114,7 @@ class Pruner:
         try:
             if not self._dry_run and self._set.is_parent(await self._subrequests.get(self._parent_path)):
                 await self._subrequests.send(HttpRequest("DELETE", self._parent_path))
-        except (NotFoundError, ForbiddenError):
+        except NotFoundError, ForbiddenError:
             return
 
     async def _prune(self, wanted: Collection[Identity], results: list[Result]) -> list[Identity]:

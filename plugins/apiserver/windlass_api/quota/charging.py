@@ -67,7 +67,7 @@ class QuotaLedger:
 
 
 @asynccontextmanager
-async def _charged(charges: "_Charges", names: list[str]) -> AsyncIterator[None]:
+async def _charged(charges: _Charges, names: list[str]) -> AsyncIterator[None]:
     """Refund a failed commit. After a cancellation or an unknown outcome the object may exist, so the charge stays."""
     await charges.charge(names)
     try:

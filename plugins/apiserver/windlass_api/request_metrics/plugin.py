@@ -102,7 +102,7 @@ class RequestMetrics(Collector):
         self.series: defaultdict[RequestLabels, Series] = defaultdict(Series)
         self._series_of = bounded_cache(KNOWN_PATHS)(self._find_series)
 
-    async def process_response(self, req: "ApiRequest", resp: "Response", *_outcome: object) -> None:
+    async def process_response(self, req: ApiRequest, resp: Response, *_outcome: object) -> None:
         """Count the request. The duration of a stream is the time until its headers are ready."""
         context = req.context
         _, group, version, plural, namespace, name, subresource, _ = req.parsed_path
@@ -180,14 +180,14 @@ class Exposition:
     def __init__(self, registry: CollectorRegistry) -> None:
         self._registry = registry
 
-    async def on_get(self, _req: "ApiRequest", resp: "Response") -> None:
+    async def on_get(self, _req: ApiRequest, resp: Response) -> None:
         """Return all metrics in the Prometheus text format."""
         collected = _Collected([*self._registry.collect()])  # on the loop, which changes the counts
         resp.data = await offload(generate_latest, collected)
         resp.content_type = PROMETHEUS_TEXT
 
 
-def _build_middleware(server: "Server") -> RequestMetrics:
+def _build_middleware(server: Server) -> RequestMetrics:
     resources = {kind.resource[:3] for kind in (*server.backend.scheme, *server.endpoints.kinds)}
     subresources = server.endpoints.subresource_names
     middleware = RequestMetrics(resources, subresources, lowercase_verbs=server.config["lowercase_verbs"])

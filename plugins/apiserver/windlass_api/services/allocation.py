@@ -74,7 +74,7 @@ class ServiceAllocator:
 
 
 @asynccontextmanager
-async def _allocated(allocation: "_Allocation", write: PendingWrite) -> AsyncIterator[None]:
+async def _allocated(allocation: _Allocation, write: PendingWrite) -> AsyncIterator[None]:
     try:
         if write.new is not None:
             filled = deep_copy_json(write.new)

@@ -8,9 +8,8 @@ import ipaddress
 import random
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
-Network: TypeAlias = ipaddress.IPv4Network | ipaddress.IPv6Network
+type Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 NODE_PORTS = range(30_000, 32_768)
 RANDOM_ATTEMPTS = 16
 
@@ -22,7 +21,7 @@ class ServiceRanges:
     networks: tuple[Network, ...]
 
     @classmethod
-    def parse(cls, cidrs: Sequence[str]) -> "ServiceRanges":
+    def parse(cls, cidrs: Sequence[str]) -> ServiceRanges:
         """Parse the ranges. Raises ValueError for an invalid CIDR, or for two of one family."""
         networks = tuple(ipaddress.ip_network(text) for text in cidrs)
         if len({network.version for network in networks}) != len(networks):

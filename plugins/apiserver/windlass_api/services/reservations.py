@@ -30,7 +30,7 @@ class Owner:
     name: str
     uid: str
 
-    def matches(self, service: "Owner") -> bool:
+    def matches(self, service: Owner) -> bool:
         """Return whether a Service is this owner."""
         return self.uid == service.uid if self.uid else (self.namespace, self.name) == (service.namespace, service.name)
 
@@ -123,7 +123,7 @@ class Reservations:
                 return found
             after = page.items[-1].key
 
-    def taken(self) -> "Taken":
+    def taken(self) -> Taken:
         """Return the reserved values in the cache. They may be outdated, and only save attempts."""
         return Taken(self._backend, self.resource)
 

@@ -79,7 +79,7 @@ class ServerLeases:
             else:
                 lease = {**orjson.loads(stored.value), "spec": spec}
                 await self._backend.store.update(key, orjson.dumps(lease), revision=stored.revision)
-        except (KeyExistsError, RevisionMismatchError):
+        except KeyExistsError, RevisionMismatchError:
             log.debug("renewed_by_another_worker", lease=name)
 
     async def alive(self, dead: Collection[str] = ()) -> list[str]:

@@ -83,7 +83,7 @@ def token_data(secret: Mapping[str, Any]) -> dict[str, str]:
     for key, value in (secret.get("data") or {}).items():
         try:
             found[key] = base64.b64decode(value).decode()
-        except (binascii.Error, UnicodeDecodeError):
+        except binascii.Error, UnicodeDecodeError:
             found[key] = ""
     return found
 

@@ -53,7 +53,7 @@ class Bindings:
                 if namespace in self._known:
                     self._known[namespace].put(name, reader.get(resource, namespace, name))
 
-    def _load(self, namespace: str, reader: ObjectReader) -> "_Namespace":
+    def _load(self, namespace: str, reader: ObjectReader) -> _Namespace:
         if len(self._known) >= MAX_NAMESPACES:
             self._known.clear()
         loaded = self._known[namespace] = _Namespace(namespace)

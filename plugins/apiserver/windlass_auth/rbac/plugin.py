@@ -31,7 +31,7 @@ register_server_controllers = hook(
 register_restore_rules = hook(RestoreRules("windlass-rbac", keep="windlass_auth.rbac.restoring:keep"))
 
 
-def writer_checks() -> Mapping[str, "WriterCheck"]:
+def writer_checks() -> Mapping[str, WriterCheck]:
     """Return the escalation check. It is not a registration, so nothing can disable or replace it."""
     from windlass_auth.rbac import escalation, v1  # noqa: PLC0415 - only the API server needs these
 

@@ -44,12 +44,12 @@ class ServiceAccountTokens:
         self._clock = clock
 
     @property
-    def keys(self) -> "SigningKeys":
+    def keys(self) -> SigningKeys:
         """The current keys of DATA_DIR/pki. Raises ConfigError."""
         return self._keys.current
 
     @cached_property
-    def _keys(self) -> "Reloader[SigningKeys]":
+    def _keys(self) -> Reloader[SigningKeys]:
         from windlass.auth.service_accounts.keys import key_files, load_or_create  # noqa: PLC0415 - see above
 
         return Reloader(partial(key_files, self._pki), partial(load_or_create, self._pki))
@@ -162,7 +162,7 @@ def signer_of(token: str) -> str:
     return str(jwt.get_unverified_header(token).get("kid"))
 
 
-def _sign(claims: dict[str, Any], keys: "SigningKeys") -> str:
+def _sign(claims: dict[str, Any], keys: SigningKeys) -> str:
     import jwt  # noqa: PLC0415
 
     return jwt.encode(claims, keys.private, algorithm=ALGORITHM, headers={"kid": keys.key_id})

@@ -347,7 +347,7 @@ def _cell(path: str, wanted: str) -> Callable[[Obj, datetime], Any]:
                 return None
             if wanted == "date":
                 return since(found[0], now)
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return None
         if wanted == "string":
             return _text(found[0])  # as in Kubernetes, also if the path has more matches

@@ -160,5 +160,5 @@ def is_valid_api_service(obj: Obj) -> bool:
     """Return whether an APIService is valid. One that was restored from a backup has not been validated."""
     try:
         return not API_SERVICES.strategy.validate(obj)
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         return False

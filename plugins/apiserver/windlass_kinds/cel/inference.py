@@ -56,7 +56,7 @@ class Inference:
     def assign(self, given: Sequence[Type], wanted: Sequence[Type]) -> bool:
         """Return whether values of the given types fit the wanted ones. Only if they do, bind variables accordingly."""
         self._trial = {}
-        fits = all(map(self._fits, given, wanted))
+        fits = all(map(self._fits, given, wanted, strict=False))
         if fits:
             self._bound.update(self._trial)
         return fits
@@ -79,7 +79,7 @@ class Inference:
         if NULL.name in (first.name, second.name):
             return not {first.name, second.name} & _NOT_NULLABLE
         return first.name == second.name and (
-            first.name == "type" or all(map(self._fits, first.parameters, second.parameters))
+            first.name == "type" or all(map(self._fits, first.parameters, second.parameters, strict=False))
         )
 
     def _bind(self, variable: Type, value: Type) -> bool:
@@ -110,4 +110,4 @@ def more_general(first: Type, second: Type) -> Type:
 def _is_as_general(first: Type, second: Type) -> bool:
     if first.is_dynamic or first.is_variable:
         return True
-    return first.name == second.name and all(map(_is_as_general, first.parameters, second.parameters))
+    return first.name == second.name and all(map(_is_as_general, first.parameters, second.parameters, strict=False))

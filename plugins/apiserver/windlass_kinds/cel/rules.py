@@ -50,9 +50,9 @@ class Ruled:
     schema: Schema
     type: Type
     rules: tuple[Rule, ...]
-    fields: Mapping[str, "Ruled"]
-    values: "Ruled | None"
-    items: "Ruled | None"
+    fields: Mapping[str, Ruled]
+    values: Ruled | None
+    items: Ruled | None
 
     @property
     def compares(self) -> bool:

@@ -47,7 +47,7 @@ def _tolerant(kind: type, read: Read) -> Read:
     def tolerant(value: Any) -> Any:
         try:
             return read(value) if type(value) is kind else value
-        except (EvaluationError, ValueError):
+        except EvaluationError, ValueError:
             return value
 
     return tolerant

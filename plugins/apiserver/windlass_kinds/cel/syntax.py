@@ -71,7 +71,7 @@ class Node:
     kind: str
     at: int
     value: Any = None
-    parts: tuple["Node", ...] = ()
+    parts: tuple[Node, ...] = ()
     variables: tuple[str, ...] = ()
     """Those that a macro declares."""
     flaw: str = ""

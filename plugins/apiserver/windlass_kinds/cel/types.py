@@ -12,8 +12,8 @@ class Type:
     """A type, such as `list(int)`. Types are equal if their names and parameters are."""
 
     name: str
-    parameters: tuple["Type", ...] = ()
-    fields: Mapping[str, "Type"] | None = field(default=None, compare=False)
+    parameters: tuple[Type, ...] = ()
+    fields: Mapping[str, Type] | None = field(default=None, compare=False)
     """The fields of an object, by the identifier that selects them."""
     max_size: int = field(default=0, compare=False)
     """The most characters or items that a value can have, for cost estimates."""

@@ -175,7 +175,7 @@ def _equal_collections(first: Any, second: Any) -> bool:
             key in second and equal(item, second[key]) for key, item in first.items()
         )
     if isinstance(first, list):
-        return all(map(equal, first, second))
+        return all(map(equal, first, second, strict=False))
     return all(has_key(second, key) and equal(item, second[key]) for key, item in first.items())
 
 

@@ -12,7 +12,7 @@ windlass_requires = ("windlass-kinds",)
 register_kinds = kinds_hook("windlass_kinds.certificates.v1")
 
 
-def writer_checks() -> Mapping[str, "WriterCheck"]:
+def writer_checks() -> Mapping[str, WriterCheck]:
     """Return the check of who may approve and sign. It is not a registration, so nothing can disable or replace it."""
     from windlass_kinds.certificates import signers, v1  # noqa: PLC0415 - only the API server needs these
 

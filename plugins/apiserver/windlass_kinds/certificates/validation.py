@@ -106,5 +106,5 @@ def _has_only_certificates(pem: bytes) -> bool:
 
     try:
         return len(x509.load_pem_x509_certificates(pem)) == len(PEM_TYPE.findall(pem))
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         return False

@@ -90,7 +90,7 @@ def layers_on(node: ObjView) -> list[ReportedLayer]:
         return []
     try:
         return [ReportedLayer(*(str(entry[field]) for field in ReportedLayer._fields)) for entry in json.loads(text)]
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         return []
 
 

@@ -57,6 +57,6 @@ class DockerVolumeRequest:
             if not _NAME.fullmatch(found["name"]):
                 return None
             labels = {key: str(value) for key, value in found.get("labels", {}).items()}
-        except (AttributeError, KeyError, RecursionError, TypeError, ValueError):
+        except AttributeError, KeyError, RecursionError, TypeError, ValueError:
             return None
         return cls(found["name"], labels, found.get("adopts") is True, found.get("is_external") is True)

@@ -54,12 +54,12 @@ class Firewall:
         return orjson.dumps(asdict(self)).decode()
 
     @classmethod
-    def of(cls, node: ObjView) -> "Firewall | None":
+    def of(cls, node: ObjView) -> Firewall | None:
         """Return a Node's record, or None if it has no valid one."""
         try:
             record = orjson.loads(annotations_of(node)[CLOSED_PORTS])
             return cls(list(map(_address, record["addresses"])), list(map(_ranges, record["closed"])))
-        except (LookupError, TypeError, ValueError):
+        except LookupError, TypeError, ValueError:
             return None
 
     def commands_for(self, addresses: Sequence[str], protocol: str, port: int) -> list[str]:

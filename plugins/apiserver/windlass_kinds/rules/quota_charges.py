@@ -88,7 +88,7 @@ def pending_charges(quota: Mapping[str, Any]) -> list[Pending]:
             Pending(key, (entry["g"], entry["r"]), dict(entry["u"]), float(entry["t"]))
             for key, entry in sorted(listed.items())
         ]
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return []
 
 

@@ -22,8 +22,8 @@ class Defaults:
 
     own: Mapping[str, Any]
     nullable: frozenset[str]
-    fields: Mapping[str, "Defaults"]
-    each: "Defaults | None"
+    fields: Mapping[str, Defaults]
+    each: Defaults | None
     sizes: Mapping[str, int]
 
     def fill(self, obj: Any) -> bool:
@@ -49,7 +49,7 @@ class Defaults:
             value[name] = deep_copy_json(default)
         return bool(gaps)
 
-    def _gaps(self, value: Any) -> Iterator[tuple["Defaults", dict[str, Any], str]]:
+    def _gaps(self, value: Any) -> Iterator[tuple[Defaults, dict[str, Any], str]]:
         """Yield each missing field with its schema node and the object that lacks it."""
         if type(value) is dict:
             for name, below in self.fields.items():

@@ -47,7 +47,7 @@ class _Part:
     instructions: int = 0
     optionals: int = 0
 
-    def add(self, other: "_Part", times: int = 1) -> None:
+    def add(self, other: _Part, times: int = 1) -> None:
         # The limit keeps nested repetitions, which RE2 rejects, from producing huge integers.
         self.width = min(self.width + other.width * times, 1 << 40)
         self.instructions = min(self.instructions + other.instructions * times, 1 << 40)

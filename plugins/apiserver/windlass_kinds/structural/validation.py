@@ -52,16 +52,16 @@ class CompiledSchema:
                 self._combined[keyword] = [CompiledSchema(part) for part in parts]
 
     @cached_property
-    def _properties(self) -> "dict[str, CompiledSchema]":
+    def _properties(self) -> dict[str, CompiledSchema]:
         properties = self._schema.get("properties") or {}
         return {name: CompiledSchema(part) for name, part in properties.items() if part is not None}
 
     @cached_property
-    def _additional(self) -> "CompiledSchema | None":
+    def _additional(self) -> CompiledSchema | None:
         return _compiled_or_none(self._schema.get("additionalProperties"))
 
     @cached_property
-    def _items(self) -> "CompiledSchema | None":
+    def _items(self) -> CompiledSchema | None:
         return _compiled_or_none(self._schema.get("items"))
 
     def validate(self, value: Any, place: Node = None, *, old: Any = ABSENT) -> list[FieldError]:

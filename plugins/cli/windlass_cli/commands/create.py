@@ -100,11 +100,11 @@ def tls(cert: str, key: str) -> Obj:
     data = {"tls.crt": read_limited(cert), "tls.key": read_limited(key)}
     try:
         certified = x509.load_pem_x509_certificate(data["tls.crt"]).public_key()
-    except (ValueError, exceptions.UnsupportedAlgorithm):
+    except ValueError, exceptions.UnsupportedAlgorithm:
         raise WindlassError(f"{cert} is not a certificate in PEM") from None
     try:
         public = load_pem_private_key(data["tls.key"], password=None).public_key()
-    except (ValueError, TypeError, exceptions.UnsupportedAlgorithm):
+    except ValueError, TypeError, exceptions.UnsupportedAlgorithm:
         raise WindlassError(f"{key} is not an unencrypted private key in PEM") from None
     if public != certified:
         raise WindlassError(f"{key} is not the key of the first certificate in {cert}")

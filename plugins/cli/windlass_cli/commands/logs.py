@@ -26,7 +26,7 @@ from windlass_cli.toolkit.pods import choose_container, container_names
 def _check_time(_ctx: click.Context, _param: click.Parameter, text: str) -> str:
     try:
         return text and rfc3339(parse_rfc3339(text))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise click.BadParameter(f'"{text}" is not a time such as 2030-01-31T06:00:00Z') from None
 
 

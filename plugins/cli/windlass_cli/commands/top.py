@@ -33,7 +33,7 @@ class Usage(NamedTuple):
     memory: int
 
     @classmethod
-    def total(cls, amounts: Sequence[Obj]) -> "Usage":
+    def total(cls, amounts: Sequence[Obj]) -> Usage:
         """Add maps of quantities."""
         cpu = sum(cpu_millis(amount.get("cpu", "0")) for amount in amounts)
         return cls(cpu, sum(int_value(amount.get("memory", "0")) for amount in amounts))

@@ -48,7 +48,7 @@ def _readable(scope: Scope, resource: Resource, field_selector: str = "") -> lis
     """Return objects, or None if they are not served or the user may not list them."""
     try:
         return scope.items(resource, "", field_selector)
-    except (ForbiddenError, NotFoundError):
+    except ForbiddenError, NotFoundError:
         return None
 
 

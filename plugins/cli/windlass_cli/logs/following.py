@@ -145,7 +145,7 @@ class Follower:
             try:
                 await self._read(source, position, run)
                 self._failing.discard(source.label)
-            except (BadRequestError, NotFoundError):  # the container has been removed, or its status is out of date
+            except BadRequestError, NotFoundError:  # the container has been removed, or its status is out of date
                 if run.has_ended and position.can_restart:
                     await self._read_removed(source, position, run)
                 position.run = run

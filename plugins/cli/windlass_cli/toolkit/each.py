@@ -2,14 +2,11 @@
 
 import sys
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from windlass.cli.toolkit.selection import try_each
 
-T = TypeVar("T")
 
-
-def for_each(items: Iterable[T], action: Callable[[T], object]) -> None:
+def for_each[T](items: Iterable[T], action: Callable[[T], object]) -> None:
     """Call `action` for every item, and then exit with 1 if it failed for any."""
     if not try_each(items, action):
         sys.exit(1)

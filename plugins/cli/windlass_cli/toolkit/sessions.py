@@ -98,7 +98,7 @@ def _send_in_loop(channels: Channels) -> Send:
         sending = channels.send(channel, data)
         try:
             return asyncio.run_coroutine_threadsafe(sending, loop).result()
-        except (RuntimeError, CancelledError):  # the command has exited, and the loop is closed
+        except RuntimeError, CancelledError:  # the command has exited, and the loop is closed
             sending.close()
             return False
 

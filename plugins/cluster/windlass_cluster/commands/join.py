@@ -309,7 +309,7 @@ def _load_plugins(joining: Joining, config_path: Path | None, sections: Sections
     """Load and check this machine's plugins. If the cluster has more, the check is left to their installation."""
     try:
         return load_checked_plugins(config_path, sections)
-    except (ConfigError, PluginError):
+    except ConfigError, PluginError:
         if not _has_cluster_plugins(joining):
             raise
     plugins = PluginManager(replace(load_config(config_path, sections).plugins, required=()))

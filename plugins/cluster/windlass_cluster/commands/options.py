@@ -29,7 +29,7 @@ class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer v
             return value
         try:
             duration = timedelta(seconds=durations.parse(value))
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             duration = None
         if duration is None or duration < timedelta(0):
             self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)

@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, nullcontext
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -21,10 +21,8 @@ from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.foreground import in_foreground
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-
-def supervision_options(function: F) -> F:
+def supervision_options[F: Callable[..., Any]](function: F) -> F:
     """Add `--foreground` and `--no-restart`."""
     foreground = click.option(
         "--foreground",

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -26,8 +26,6 @@ from windlass_cluster.commands.token_env import env
 from windlass_cluster.joining import control_plane_keys, prepared
 from windlass_cluster.joining.tokens import Token, check_can_invite, invite
 
-T = TypeVar("T")
-
 
 @click.group()
 def token() -> None:
@@ -37,7 +35,7 @@ def token() -> None:
 token.add_command(env)
 
 
-def with_admin_client(data_dir: DataDir, work: Callable[[Client], Awaitable[T]]) -> T:
+def with_admin_client[T](data_dir: DataDir, work: Callable[[Client], Awaitable[T]]) -> T:
     """Run with an administrator's client. Raises ConfigError if there is no cluster."""
     return connect(data_dir, data_dir.kubeconfig("admin")).run(work)
 

@@ -67,7 +67,7 @@ def env(*, ttl: float, service_account: str | None, connection: Connection) -> N
         click.echo(f"note: to reach this cluster, curl also needs {options}", err=True)
 
 
-def _curl_options(kubeconfig: "Kubeconfig") -> str:
+def _curl_options(kubeconfig: Kubeconfig) -> str:
     """Translate the kubeconfig's `proxy-url` and `tls-server-name`, which no variable can pass to curl alone."""
     needs = []
     url = urlsplit(kubeconfig.server)
@@ -79,7 +79,7 @@ def _curl_options(kubeconfig: "Kubeconfig") -> str:
     return ", and ".join(needs)
 
 
-async def _issue(client: "Client", namespace: str, name: str, seconds: int, *, create: bool) -> str:
+async def _issue(client: Client, namespace: str, name: str, seconds: int, *, create: bool) -> str:
     from windlass.apis.resources import SERVICEACCOUNTS  # noqa: PLC0415 - the other token commands start faster without
     from windlass.client.manifests import apply_manifests, raise_for_failures  # noqa: PLC0415
 

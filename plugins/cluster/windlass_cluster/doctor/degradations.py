@@ -59,7 +59,7 @@ def lost_address(cluster: Cluster, data_dir: DataDir) -> str:
     return f"this machine no longer has the Node address {cluster.node_ip}. To use its new one, {fix}"
 
 
-def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: "Drivers") -> None:
+def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: Drivers) -> None:
     """Record what `of_options` is to report about a runtime that `auto` chose."""
     warning = drivers.auto_warning(cluster)
     if warning:

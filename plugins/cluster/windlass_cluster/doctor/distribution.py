@@ -28,7 +28,7 @@ def check_distribution() -> Finding:
     """Report how well the distribution is supported. The other checks decide whether the machine can run pods."""
     try:
         release = platform.freedesktop_os_release()
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         release = {}
     name = release.get("PRETTY_NAME", "this distribution")
     if (release.get("ID"), release.get("VERSION_ID")) in TESTED:

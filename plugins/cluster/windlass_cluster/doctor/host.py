@@ -44,7 +44,7 @@ def run_program(name: str, *arguments: str) -> str | None:
             timeout=COMMAND_SECONDS,
             env={**os.environ, "LC_ALL": "C"},
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return None
 
 

@@ -53,7 +53,7 @@ class Paths:
     def _route(self, own: str, peer: str) -> dict[str, Any]:
         try:
             return self._query("route", "get", "fibmatch", peer, "from", own)[0]
-        except (ConfigError, IndexError):
+        except ConfigError, IndexError:
             return {}
 
     @cached_property

@@ -28,7 +28,7 @@ class UsedNetwork:
     link: str = ""
 
     @classmethod
-    def of(cls, text: str, source: str, link: str = "") -> "UsedNetwork":
+    def of(cls, text: str, source: str, link: str = "") -> UsedNetwork:
         """Parse an address with or without a prefix length. Raises ValueError."""
         return cls(ipaddress.ip_network(text, strict=False), source, link)
 

@@ -31,7 +31,7 @@ def choose_targets(path: Path, architectures: Mapping[str, str]) -> Targets:
     try:
         with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, scratch=Path(staging_directory())) as archive:
             return _targets_of(archive, architectures)
-    except (WindlassError, OSError, ValueError):
+    except WindlassError, OSError, ValueError:
         return Targets(list(architectures))
 
 

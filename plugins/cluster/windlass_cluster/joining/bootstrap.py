@@ -162,7 +162,7 @@ class Joining:
     token: str
     ca_hash: str
 
-    def with_endorsed_ca(self, known: Collection[str] = ()) -> "Joining":
+    def with_endorsed_ca(self, known: Collection[str] = ()) -> Joining:
         """Replace the hash of a prepared key with that of the CA for which it vouches. Any other hash is kept.
 
         That key may have leaked since, so it never gives a machine another CA than one that it has in `known`.

@@ -41,7 +41,7 @@ def is_endorsed(ca_hash: str, endorsement: str, prepared_hash: str) -> bool:
         signer = x509.load_pem_x509_certificate(certificate).public_key()
         assert isinstance(signer, ec.EllipticCurvePublicKey)
         signer.verify(base64.b64decode(fields["signature"]), _statement(ca_hash), ec.ECDSA(hashes.SHA256()))
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError, InvalidSignature, UnsupportedAlgorithm):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError, InvalidSignature, UnsupportedAlgorithm:
         return False
     return True
 

@@ -77,7 +77,7 @@ class Prepared:
             authority = x509.load_pem_x509_certificate(certificate)
             is_ca = authority.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
             is_pair = load_pem_private_key(key, None).public_key() == authority.public_key()
-        except (ValueError, TypeError, UnsupportedAlgorithm, x509.ExtensionNotFound):
+        except ValueError, TypeError, UnsupportedAlgorithm, x509.ExtensionNotFound:
             is_ca = is_pair = False
         if not (is_ca and is_pair):
             raise ConfigError(f"{directory}: ca.crt and ca.key must be one CA's certificate and its EC key, in PEM")

@@ -2,17 +2,15 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from windlass.cli.local.output import progress
 from windlass_cluster.joining.bootstrap import RETRY_SECONDS, NotYetError
 from windlass_cluster.processes.foreground import feed_watchdog
 
-T = TypeVar("T")
 REMINDER_SECONDS = 60.0
 
 
-def keep_trying(step: Callable[[], T], seconds: float) -> T:
+def keep_trying[T](step: Callable[[], T], seconds: float) -> T:
     """Return the result of `step`. Its NotYetError is printed, and raised only after `seconds`, which may be inf."""
     deadline = time.monotonic() + seconds
     reported = ""

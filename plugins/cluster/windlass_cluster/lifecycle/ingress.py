@@ -45,7 +45,7 @@ def ingress_process(member: Member) -> str:
     return PROCESS if member.host is None or member.name == "node1" else f"{PROCESS}-{member.name}"
 
 
-def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, drivers: "Drivers") -> None:
+def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, drivers: Drivers) -> None:
     """Raise ConfigError if the ingress cannot be turned on, or moved to other ports. Changes nothing."""
     if not cluster.ingress:
         return

@@ -67,12 +67,12 @@ class Machine:
         """Whether this is more than an empty record."""
         return bool(self.host_name)
 
-    def has_hardware_of(self, other: "Machine") -> bool:
+    def has_hardware_of(self, other: Machine) -> bool:
         """Return whether both are the same hardware. If nothing identifies it, the names decide."""
         if not (self.uuid or self.mac or other.uuid or other.mac):
             return self.has_names_of(other)
         return (self.uuid, self.mac) == (other.uuid, other.mac)
 
-    def has_names_of(self, other: "Machine") -> bool:
+    def has_names_of(self, other: Machine) -> bool:
         """Return whether both are the same installation, as after a disk was moved."""
         return (self.host_name, self.machine_id) == (other.host_name, other.machine_id)

@@ -72,14 +72,14 @@ def members(cluster: Cluster, data_dir: DataDir) -> list[Member]:
     return [Member(host.name, host.ip, host=host) for host in underlay.hosts(cluster.nodes)]
 
 
-def runtime_endpoint(cluster: Cluster, member: Member, drivers: "Drivers") -> str:
+def runtime_endpoint(cluster: Cluster, member: Member, drivers: Drivers) -> str:
     """Return the address of a node's runtime, or '' if that is left to the runtime."""
     needs = drivers.of_runtime(cluster, member.name)
     return needs.daemon.endpoint if needs.daemon else os.environ.get(needs.endpoint_variable, "")
 
 
 def start_runtime(
-    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: "Drivers"
+    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: Drivers
 ) -> None:
     """Start the daemon that a node's runtime needs, if any, unless it runs."""
     daemon = drivers.of_runtime(cluster, member.name).daemon
@@ -92,7 +92,7 @@ def start_agent(
     data_dir: DataDir,
     member: Member,
     processes: ProcessTable,
-    drivers: "Drivers",
+    drivers: Drivers,
     *,
     may_register: bool = True,
 ) -> None:
@@ -105,7 +105,7 @@ def start_agent(
 
 
 def prepare_agent(
-    cluster: Cluster, data_dir: DataDir, member: Member, drivers: "Drivers", *, may_register: bool = True
+    cluster: Cluster, data_dir: DataDir, member: Member, drivers: Drivers, *, may_register: bool = True
 ) -> list[str]:
     """Give an agent its certificate and its address, and return the command that starts it. Raises HostError.
 
@@ -142,7 +142,7 @@ def wait_alive(
             wait_for_current_degradations(api, member.name, since)
 
 
-def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
+def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
     """Start the agent of a machine that has joined a cluster elsewhere, and wait for its Node. Raises WindlassError."""
     check_node_certificate(cluster, data_dir)
     _check_same_authority(cluster, data_dir)
@@ -175,7 +175,7 @@ def clean_member(
     data_dir: DataDir,
     member: Member,
     processes: ProcessTable,
-    drivers: "Drivers",
+    drivers: Drivers,
     *,
     grace_seconds: float = 0.0,
 ) -> None:
@@ -215,7 +215,7 @@ def remove_members(
     cluster: Cluster,
     data_dir: DataDir,
     processes: ProcessTable,
-    drivers: "Drivers",
+    drivers: Drivers,
     *,
     grace_seconds: float = 0.0,
     force: bool = False,

@@ -71,7 +71,7 @@ def process_names(cluster: Cluster, data_dir: DataDir) -> list[str]:
     return [*control_plane, *agents, *ingresses]
 
 
-def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
+def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
     """Start what does not run and wait until it is ready. Raises WindlassError.
 
     A failed start is undone, unless the cluster has other control planes: this machine's pods can use those.
@@ -106,7 +106,7 @@ def _other_control_planes(cluster: Cluster, data_dir: DataDir) -> list[str]:
 
 
 def start_node_alone(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers", error: WindlassError
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, error: WindlassError
 ) -> None:
     """Run the agent of a control plane whose member cannot start. If it runs, raise `error` with a note of that."""
     if not cluster.has_agents:
@@ -124,7 +124,7 @@ def _is_registered(node: str, servers: Collection[str], data_dir: DataDir) -> bo
     return any(fetch(server, path, admin_context(data_dir, user))[0] == 200 for server in servers)
 
 
-def _start_agent_early(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
+def _start_agent_early(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
     """Start the agent if another control plane can serve it."""
     if not cluster.has_agents or cluster.single_process:
         return
@@ -219,7 +219,7 @@ def release_node_address(cluster: Cluster, data_dir: DataDir, processes: Process
 
 
 def _start(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers", running: Collection[str]
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, running: Collection[str]
 ) -> None:
     began = datetime.now(UTC)
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
@@ -291,7 +291,7 @@ def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underla
 
 
 def _roll_back(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers", running: Collection[str]
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, running: Collection[str]
 ) -> None:
     """Stop what was started, and remove the hosts if nothing ran before. `running` has the processes to leave alone."""
     if "manager" not in running:

@@ -55,7 +55,7 @@ def check_single_process(cluster: Cluster) -> None:
         )
 
 
-def start_single_process(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
+def start_single_process(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
     """Start the shared process if the cluster has the option, and none of its servers runs. Raises WindlassError."""
     names = shareable_processes(cluster) if cluster.single_process else []
     if not names or not processes.running().isdisjoint(names):

@@ -57,7 +57,7 @@ class Drivers:
         return [name for name in self._registered if name.startswith("runtimes/")]
 
     @classmethod
-    def recall(cls, data_dir: DataDir, *, thorough: bool = False) -> "Drivers":
+    def recall(cls, data_dir: DataDir, *, thorough: bool = False) -> Drivers:
         """Load the plugins of the cluster in a data directory, whatever is wrong with them or their configuration."""
         try:
             config = load_config(recall_plugins(data_dir)).plugins

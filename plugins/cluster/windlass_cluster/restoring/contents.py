@@ -58,5 +58,5 @@ def is_readable(value: bytes) -> bool:
     """Return whether a stored value is an object with a name."""
     try:
         return isinstance(orjson.loads(value)["metadata"]["name"], str)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return False

@@ -54,7 +54,7 @@ class Request:
 
 
 @contextmanager
-def open_restore(request: Request, objects: Objects, files: Mapping[str, bytes]) -> Iterator["FileRestore"]:
+def open_restore(request: Request, objects: Objects, files: Mapping[str, bytes]) -> Iterator[FileRestore]:
     """Yield the restore of a backup's objects and included files. Raises BackupError."""
     if request.skip_keys:
         files = {}

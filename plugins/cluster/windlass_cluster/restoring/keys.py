@@ -114,6 +114,6 @@ def _hashes(bundle: bytes) -> set[str]:
 def _key_id(pem: bytes) -> str:
     try:
         key = serialization.load_pem_private_key(pem, password=None)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return ""
     return key_id_of(key.public_key()) if isinstance(key, ec.EllipticCurvePrivateKey) else ""

@@ -123,5 +123,5 @@ def _read_copy(data_dir: DataDir, place: str) -> Present:
         content = copy_path(data_dir).read_bytes()
         plain = load_key(data_dir.root / KEY_FILE).decrypt(SECRETS, content)
         return Present(Objects(io.BytesIO(plain)).encoded(), is_occupied=True)
-    except (OSError, UndecryptableError, BackupError):
+    except OSError, UndecryptableError, BackupError:
         return Present(is_occupied=True, missing_copy=place)

@@ -61,7 +61,7 @@ def register_config_schema() -> Mapping[str, Any]:
 
 
 @hookimpl
-async def on_startup(process: str, client: "Client | None", config: Mapping[str, Any] | None) -> None:
+async def on_startup(process: str, client: Client | None, config: Mapping[str, Any] | None) -> None:
     """Watch the rollout in the manager and the host agent, if `windlass up` or `join` has started them."""
     if client is not None and process != "apiserver" and os.environ.get(FILE_VARIABLE):
         from windlass_cluster.rollouts.trigger import run  # noqa: PLC0415

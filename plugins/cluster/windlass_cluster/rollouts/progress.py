@@ -25,7 +25,7 @@ WORDS = {
 SKIPPED = (State.OPTED_OUT, State.OFF)
 
 
-async def show_progress(rollouts: "Rollouts", rollout: Rollout) -> Rollout:
+async def show_progress(rollouts: Rollouts, rollout: Rollout) -> Rollout:
     """Print each change of a machine, and return the rollout once it has succeeded. Raises RolloutError otherwise."""
     shown: dict[str, str] = {}
     async for latest in rollouts.follow(rollout.id):

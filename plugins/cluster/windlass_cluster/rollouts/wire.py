@@ -3,13 +3,11 @@
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
 from enum import StrEnum
-from typing import Any, TypeVar, get_args, get_origin
+from typing import Any, get_args, get_origin
 
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
 from windlass_cluster.rollouts.model import File, Report, Rollout
-
-T = TypeVar("T")
 
 GROUP = "cluster.windlass.dev"
 ROLLOUTS = Resource(GROUP, "v1", "machinerollouts", namespaced=False)
@@ -32,7 +30,7 @@ def encode(value: Any) -> Any:
     return value.value if isinstance(value, StrEnum) else value
 
 
-def decode(kind: type[T], raw: Any) -> T:
+def decode[T](kind: type[T], raw: Any) -> T:
     """Return what `encode` was given."""
     decoded: T = _decode(kind, raw)
     return decoded

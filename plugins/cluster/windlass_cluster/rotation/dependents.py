@@ -41,7 +41,7 @@ class Inventory:
     requests: Sequence[Obj]
 
     @classmethod
-    async def read(cls, client: Client) -> "Inventory":
+    async def read(cls, client: Client) -> Inventory:
         """List them."""
         bindings = [*await list_all(client, CLUSTERROLEBINDINGS), *await list_all(client, ROLEBINDINGS)]
         return cls(

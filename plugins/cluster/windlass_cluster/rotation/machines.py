@@ -41,7 +41,7 @@ class Machine(NamedTuple):
     port: int
 
     @classmethod
-    def of(cls, node: Obj) -> "Machine":
+    def of(cls, node: Obj) -> Machine:
         """Return the machine of a Node."""
         status = node.get("status") or {}
         addresses = (entry["address"] for entry in status.get("addresses") or () if entry.get("type") == "InternalIP")

@@ -67,7 +67,7 @@ class Progress:
         return json.dumps(asdict(self)).encode()
 
     @classmethod
-    def decode(cls, body: bytes) -> "Progress":
+    def decode(cls, body: bytes) -> Progress:
         """Parse a response. Raises RotationError."""
         try:
             fields = json.loads(body)

@@ -18,7 +18,7 @@ def read_own_ca(certificate_path: Path, key_path: Path, pki: Path) -> Files:
         (certificate,) = x509.load_pem_x509_certificates(certificate_path.read_bytes())
         certificate.verify_directly_issued_by(certificate)
         is_ca = certificate.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    except (ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
+    except ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound:
         is_ca = False
     if not is_ca:
         raise RotationError(f"{certificate_path} must contain exactly one certificate, that of a self-signed CA")

@@ -39,7 +39,7 @@ class StoreAccess:
     config: Path | None
 
     @classmethod
-    def choose(cls, data_dir: DataDir, store: str, config: Path | None) -> "StoreAccess":
+    def choose(cls, data_dir: DataDir, store: str, config: Path | None) -> StoreAccess:
         """Default the store and the configuration to those of the cluster. Raises ConfigError."""
         cluster = Cluster.load(data_dir)
         if cluster is not None and cluster.joined and not store:

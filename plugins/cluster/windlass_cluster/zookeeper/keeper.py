@@ -69,7 +69,7 @@ class Keeper:
         finally:
             self._stop()
 
-    def _start(self) -> "subprocess.Popen[bytes]":
+    def _start(self) -> subprocess.Popen[bytes]:
         jvm.configure(self._member_dir, self._copy_limit.start(self._member_dir.directory))
         self._responses = 0  # loading a large snapshot is not a hang
         log.info("member_starting", id=self._member_dir.member.id, server=self._member_dir.member.server)

@@ -4,7 +4,7 @@ import math
 import time
 from collections.abc import Callable, Collection
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from windlass.cli.local.cluster import LOOPBACK
 from windlass.cli.local.datadir import DataDir
@@ -22,7 +22,6 @@ from windlass_cluster.zookeeper.roster import Member, Role, State
 if TYPE_CHECKING:
     from windlass.store.zookeeper.reconfiguration import Administrator
 
-T = TypeVar("T")
 FIRST_PORT = 6481
 """Not ZooKeeper's usual ports, which a server of the user's own may need."""
 PORTS_PER_MEMBER = 3
@@ -61,7 +60,7 @@ def enroll(cluster: Cluster, data_dir: DataDir) -> None:
     member_dir.issue_certificate(address, certificate_seconds(cluster))
     port = free_port(address)
 
-    def add(administrator: "Administrator", view: View) -> None:
+    def add(administrator: Administrator, view: View) -> None:
         own = Member(view.roster.next_id, cluster.node_name, address, port, State.JOINING)
         roster = view.roster
         for other in view.roster.members:
@@ -98,7 +97,7 @@ def admit(data_dir: DataDir) -> None:
     if member_dir.member.state is not State.JOINING:
         return
 
-    def mark(administrator: "Administrator", view: View) -> set[int]:
+    def mark(administrator: Administrator, view: View) -> set[int]:
         own = view.roster.get(member_dir.member.id)
         if own is None:
             raise ConfigError("this machine was removed from the cluster while it joined")
@@ -118,7 +117,7 @@ def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = l
     """
     member_dir = MemberDir(data_dir)
 
-    def mark(administrator: "Administrator", view: View) -> set[int] | None:
+    def mark(administrator: Administrator, view: View) -> set[int] | None:
         member = view.roster.named(name)
         if member is None:
             return None
@@ -141,7 +140,7 @@ def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = l
     return serving is not None
 
 
-def reconcile(administrator: "Administrator", view: View) -> bool:
+def reconcile(administrator: Administrator, view: View) -> bool:
     """Take one step towards the roster, with the lock held. Return whether there was one to take."""
     roles = next_roles(view)
     if roles:
@@ -154,7 +153,7 @@ def reconcile(administrator: "Administrator", view: View) -> bool:
     return False
 
 
-def _change(member_dir: MemberDir, change: Callable[["Administrator", View], T], fix: str) -> T:
+def _change[T](member_dir: MemberDir, change: Callable[[Administrator, View], T], fix: str) -> T:
     """Call `change` with the lock held, and again if an election interrupts it."""
     first_failure = math.inf
     while True:
@@ -184,7 +183,7 @@ def _settle(member_dir: MemberDir, expected: Collection[int]) -> None:
     """Reconcile until the configuration matches the roster, and the `expected` members serve in their new roles."""
     first_seen: dict[tuple[int, int, frozenset[int]], float] = {}
 
-    def is_settled(administrator: "Administrator", view: View) -> bool:
+    def is_settled(administrator: Administrator, view: View) -> bool:
         # Only a new state is progress, so a member that comes and goes does not extend the wait.
         first_seen.setdefault((view.roster_version, view.config_version, frozenset(view.serving)), time.monotonic())
         member_dir.remember(view.roster, member_dir.member)

@@ -43,7 +43,7 @@ def probe(member_dir: MemberDir, members: Sequence[Member]) -> dict[int, Mode]:
             return Mode(query_mode(member.address, member.port, context, PROBE_SECONDS) or Mode.NO_QUORUM)
         except ssl.SSLCertVerificationError:
             return Mode.UNTRUSTED
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return Mode.UNREACHABLE
 
     with ThreadPoolExecutor(len(members) or 1) as pool:
@@ -51,7 +51,7 @@ def probe(member_dir: MemberDir, members: Sequence[Member]) -> dict[int, Mode]:
 
 
 @contextmanager
-def connected(member_dir: MemberDir, members: Sequence[Member]) -> Iterator[tuple["Administrator", dict[int, Mode]]]:
+def connected(member_dir: MemberDir, members: Sequence[Member]) -> Iterator[tuple[Administrator, dict[int, Mode]]]:
     """Yield a session with one of the members that serve, and the modes of all. Raises StoreUnavailableError."""
     from windlass.store.zookeeper.reconfiguration import administer  # noqa: PLC0415
     from windlass.store.zookeeper.settings import ZooKeeperSettings  # noqa: PLC0415
@@ -67,7 +67,7 @@ def connected(member_dir: MemberDir, members: Sequence[Member]) -> Iterator[tupl
 
 
 @contextmanager
-def locked(member_dir: MemberDir) -> Iterator[tuple["Administrator", View]]:
+def locked(member_dir: MemberDir) -> Iterator[tuple[Administrator, View]]:
     """Yield a session and a view, while no other machine changes or restarts a member. Raises StoreUnavailableError."""
     with connected(member_dir, member_dir.roster.members) as (administrator, _):
         administrator.lock()
@@ -87,7 +87,7 @@ def observe(member_dir: MemberDir) -> View:
         return View(roster, member_dir.roles, probe(member_dir, roster.members))
 
 
-def _read(member_dir: MemberDir, administrator: "Administrator", known: dict[int, Mode]) -> View:
+def _read(member_dir: MemberDir, administrator: Administrator, known: dict[int, Mode]) -> View:
     config = administrator.read_config()
     data, version = administrator.read_roster()
     roster = Roster.decode(data) if data and not member_dir.founding.exists() else member_dir.roster

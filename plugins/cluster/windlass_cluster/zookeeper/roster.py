@@ -54,7 +54,7 @@ class Roster:
     next_id: int
 
     @classmethod
-    def decode(cls, data: bytes) -> "Roster":
+    def decode(cls, data: bytes) -> Roster:
         """Read a roster. Raises ValueError, KeyError or TypeError."""
         fields = json.loads(data)
         members = (Member(**entry | {"state": State(entry["state"])}) for entry in fields["members"])
@@ -72,16 +72,16 @@ class Roster:
         """Return the member of a Node."""
         return next((member for member in self.members if member.name == name), None)
 
-    def with_member(self, member: Member) -> "Roster":
+    def with_member(self, member: Member) -> Roster:
         """Return the roster with a member added or updated."""
         members = sorted((*self.without(member).members, member), key=lambda other: other.id)
         return Roster(tuple(members), max(self.next_id, member.id + 1))
 
-    def without(self, member: Member) -> "Roster":
+    def without(self, member: Member) -> Roster:
         """Return the roster without a member."""
         return replace(self, members=tuple(other for other in self.members if other.id != member.id))
 
-    def with_servers(self, config: str) -> "Roster":
+    def with_servers(self, config: str) -> Roster:
         """Return the roster with the servers that only a dynamic configuration has. They are named by their address."""
         roster = self
         for member_id, address, peer_port in re.findall(r"^server\.(\d+)=([^:]+):(\d+):", config, re.MULTILINE):

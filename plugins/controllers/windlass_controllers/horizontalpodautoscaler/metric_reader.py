@@ -152,7 +152,7 @@ class MetricReader:
         queried = ", ".join(self._sources) or "none is installed"
         raise MetricError(f"unable to get metric {query.name}: no metrics source provides it (queried: {queried})")
 
-    _readers: Mapping[str, Callable[["MetricReader", Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
+    _readers: Mapping[str, Callable[[MetricReader, Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
         "ContainerResource": _resource,
         "Resource": _resource,
         "Pods": _pods,

@@ -80,7 +80,7 @@ class PublishedMetrics:
                     "GET", f"/api/v1/namespaces/{metadata['namespace']}/pods/{metadata['name']}:{port}/proxy/{path}"
                 )
             total, is_counter = parse_metric(response.body.decode(errors="replace"), query)
-        except (ApiError, ValueError):
+        except ApiError, ValueError:
             return None
         if total is None or not is_counter:
             return total

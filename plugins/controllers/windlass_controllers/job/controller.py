@@ -166,7 +166,7 @@ class JobController(KeyedController):
         }
         try:
             written = await self._client.patch(PODS, metadata["name"], patch, metadata["namespace"])
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             return False  # the watch event of the change enqueues the key
         self._expected.wrote(key, written)
         return True

@@ -44,15 +44,15 @@ class IndexSet(AbstractSet[int]):
         if index not in self:
             insort(self.intervals, range(index, index + 1), key=_start)
 
-    def union(self, other: "IndexSet") -> "IndexSet":
+    def union(self, other: IndexSet) -> IndexSet:
         """Return the indexes that are in either set."""
         return IndexSet([*self.intervals, *other.intervals])
 
-    def complement(self, completions: int) -> "IndexSet":
+    def complement(self, completions: int) -> IndexSet:
         """Return the indexes below `completions` that are not in the set."""
         starts = [0, *(interval.stop for interval in self.intervals)]
         stops = [*(min(interval.start, completions) for interval in self.intervals), completions]
-        return IndexSet(map(range, starts, stops))
+        return IndexSet(map(range, starts, stops, strict=False))
 
 
 def parse_indexes(text: str | None, completions: int) -> IndexSet:

@@ -2,7 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, TypeVarTuple
 
 from windlass import NotFoundError, Obj
 from windlass.aio import each, offload_if_costly, on_loop, spend
@@ -47,7 +47,6 @@ REPORT_AGAIN_SECONDS = 900.0
 MAX_REPORTED = 4096
 ENQUEUE_COST = 5
 CANDIDATE_COST = 10
-T = TypeVar("T")
 Args = TypeVarTuple("Args")
 
 
@@ -76,7 +75,7 @@ def _provisioners(node: Mapping[str, Any]) -> list[str]:
     return [key for key, value in labels_of(node).items() if value == PROVISIONER_NODE]
 
 
-def _metered(lookup: Callable[[*Args], T]) -> Callable[[*Args], T]:
+def _metered[*Args, T](lookup: Callable[[*Args], T]) -> Callable[[*Args], T]:
     """Wrap a cache lookup for `offload_if_costly`: a plan that compares many volumes or nodes moves to a thread."""
 
     def call(*args: *Args) -> T:

@@ -48,7 +48,7 @@ class RootCaPublisher(KeyedController):
                 wanted = {**found, "data": data}
                 wanted.pop("binaryData", None)
                 await self._client.update(CONFIGMAPS, wanted)
-        except (AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError):
+        except AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError:
             return None  # a watch event follows, or the namespace is terminating
         return None
 

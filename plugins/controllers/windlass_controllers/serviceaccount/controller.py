@@ -26,7 +26,7 @@ class ServiceAccountController(KeyedController):
         account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": DEFAULT, "namespace": name}}
         try:
             await self._client.create(SERVICEACCOUNTS, account, name)
-        except (AlreadyExistsError, ForbiddenError, NotFoundError):
+        except AlreadyExistsError, ForbiddenError, NotFoundError:
             return None  # it already exists, or the namespace is terminating
         return None
 

@@ -106,7 +106,7 @@ class Authority:
             return Certificate(acme.poll_and_finalize(pending.order, deadline).fullchain_pem.encode(), pending.key)
 
     @contextmanager
-    def _connected(self, network: "_Network") -> Iterator[None]:
+    def _connected(self, network: _Network) -> Iterator[None]:
         """Close the connections afterwards, and turn every failure into an OrderError."""
         try:
             with network.session:

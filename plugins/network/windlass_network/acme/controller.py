@@ -231,7 +231,7 @@ class AcmeController:
         return None
 
 
-def _load_solvers(context: ControllerContext) -> "Solvers | None":
+def _load_solvers(context: ControllerContext) -> Solvers | None:
     if not context.challenge_solvers:
         return None
     from windlass_network.acme.solvers import Solvers  # noqa: PLC0415 - most clusters have none

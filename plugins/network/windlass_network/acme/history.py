@@ -53,7 +53,7 @@ class History:
         """Return when the next order may be placed. A wait that began before the clock was set back has ended."""
         return NEVER if is_future(self.last_attempt, now) else self.next_attempt
 
-    def failed(self, now: datetime, error: str, retry_after: timedelta = timedelta()) -> "History":
+    def failed(self, now: datetime, error: str, retry_after: timedelta = timedelta()) -> History:
         """Return the history after a failed attempt. `retry_after` is how long the CA wants the client to wait."""
         backoff = BACKOFF[min(self.failures, len(BACKOFF) - 1)]
         next_attempt = now + max(backoff, retry_after + timedelta(seconds=1))  # it is stored in whole seconds
@@ -67,7 +67,7 @@ class History:
             keep_until=keep_until,
         )
 
-    def issued(self, now: datetime, renewal: datetime, holders: Iterable[str]) -> "History":
+    def issued(self, now: datetime, renewal: datetime, holders: Iterable[str]) -> History:
         """Return the history after a certificate was stored. Its timely renewal does not count as a duplicate."""
         duplicates = (*(until for until in self.duplicates if until > now), min(renewal, now + WEEK))
         history = History(self.secret, duplicates=duplicates, holders=tuple(sorted(holders)), keep_until=renewal + WEEK)
@@ -117,5 +117,5 @@ def from_config_map(config_map: ObjView) -> History:
             fingerprint=data.get("fingerprint", ""),
             last_attempt=parse_rfc3339(data.get("lastAttempt", rfc3339(NEVER))),
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return History(data.get("secret", ""))

@@ -46,7 +46,7 @@ class Request:
 class Issuer:
     """Reads Secrets and histories from the API server, because a stale cache would cause a second order."""
 
-    def __init__(self, context: ControllerContext, solvers: "Solvers | None") -> None:
+    def __init__(self, context: ControllerContext, solvers: Solvers | None) -> None:
         self._client = context.client
         self._recorder = context.recorder
         self._clock = context.clock

@@ -44,7 +44,7 @@ def renewal_time(secret: ObjView, hosts: Iterable[str], directory: str) -> datet
     try:
         leaf = x509.load_pem_x509_certificate(read_certificate(secret).chain)
         names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, x509.ExtensionNotFound):
+    except ValueError, x509.ExtensionNotFound:
         return None
     if not set(hosts) <= set(names.get_values_for_type(x509.DNSName)):
         return None

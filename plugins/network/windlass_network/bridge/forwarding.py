@@ -32,7 +32,7 @@ def _load(state_dir: Path) -> _Record:
     host = f"{boot} {Path('/proc/thread-self/ns/net').readlink()}"
     try:
         record = _Record(**json.loads((state_dir / RECORD).read_text()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         return _Record(host)
     return record if record.host == host else _Record(host)
 

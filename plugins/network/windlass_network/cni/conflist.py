@@ -51,7 +51,7 @@ class Conflist:
             (plugin.get("bridge", PLUGIN_DEFAULT_BRIDGE) for plugin in self.plugins if plugin["type"] == "bridge"), ""
         )
 
-    def on_bridge(self, name: str) -> "Conflist":
+    def on_bridge(self, name: str) -> Conflist:
         """Return the list with another name for its bridge."""
         return replace(
             self,

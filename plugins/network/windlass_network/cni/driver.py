@@ -29,7 +29,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pyroute2.iproute import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -47,13 +47,12 @@ from windlass_network.cni.attachments import Attachments, Record, namespace_iden
 from windlass_network.cni.conflist import BIN_DIRS, EXTERNAL
 from windlass_network.netlink import in_thread
 
-T = TypeVar("T")
 THREADS = 4
 POD_LINKS = re.compile(r"veth[0-9a-f]{8}")
 """How the standard plugins name the host's end of a pod's interface."""
 
 
-async def _run_plugins(function: Callable[..., T], *arguments: Any) -> T:
+async def _run_plugins[T](function: Callable[..., T], *arguments: Any) -> T:
     """Run one sandbox's operation in a thread of its own.
 
     In a shared pool, a few plugins that hang would block every pod.

@@ -31,7 +31,7 @@ class Host:
     default: Route | None = None
     fallback_default: Route | None = None
     app_root: Route | None = None
-    source: "Host | None" = None
+    source: Host | None = None
     wants_tls: bool = False
     certificate: str = ""
     acme_thumbprint: str = ""

@@ -7,7 +7,6 @@ several runs of `nginx -t`, so each result is cached until its subject changes.
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from windlass import ObjView
 from windlass.apimachinery.meta import key_of
@@ -16,7 +15,6 @@ from windlass_network.ingress.model import Certificate, Cluster, IngressPlan, Lo
 from windlass_network.ingress.plan import plan_ingress
 
 MAX_ERROR = 500
-T = TypeVar("T")
 Test = Callable[[IngressPlan], Awaitable[str]]
 """Returns nginx's error for a plan, or ''."""
 Version = tuple[str, str, frozenset[Location]]
@@ -83,7 +81,7 @@ def _versions(cluster: Cluster, plan: IngressPlan) -> Mapping[str, Version]:
     }
 
 
-async def _bisect(
+async def _bisect[T](
     accepted: list[T], candidates: Sequence[T], test: Callable[[Sequence[T]], Awaitable[str]]
 ) -> list[tuple[T, str]]:
     """Add the candidates that pass the test to `accepted`, in order, and return the others with their errors."""

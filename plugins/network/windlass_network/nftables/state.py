@@ -40,10 +40,10 @@ class TableState:
         One that returns gets a new number, and loses its clients.
         """
 
-    def keep_claims(self, former: "TableState") -> None:
+    def keep_claims(self, former: TableState) -> None:
         """Copy the owners and waiters of each place. Call it before passing the same Services to `change`."""
-        self._owners = former._owners  # noqa: SLF001 - of this class
-        self._waiters = former._waiters  # noqa: SLF001 - of this class
+        self._owners = former._owners
+        self._waiters = former._waiters
 
     def change(self, changes: Mapping[ServiceKey, Rendered | None]) -> tuple[list[str], list[ProxyProblem]]:
         """Apply changes. Return the commands, and a problem for each place that another Service already has.

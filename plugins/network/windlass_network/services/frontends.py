@@ -170,7 +170,7 @@ def _held(frontend: Frontend) -> Frontend:
     return replace(frontend, endpoints=(), hairpin=(), no_endpoints_action=WAIT)
 
 
-def _affordable_ports(state: ServiceState, addresses: int, sources: int, checker: "_Checker") -> list[ObjView]:
+def _affordable_ports(state: ServiceState, addresses: int, sources: int, checker: _Checker) -> list[ObjView]:
     """Return the leading ports of a Service that fit into `MAX_TARGETS`, and report the others."""
     ports = list(state.service["spec"].get("ports") or ())
     endpoints = sum(len(endpoint_slice.get("endpoints") or ()) or 1 for endpoint_slice in state.slices)
@@ -184,7 +184,7 @@ def _affordable_ports(state: ServiceState, addresses: int, sources: int, checker
     return ports[:count]
 
 
-def _host_address(service: ObjView, checker: "_Checker", *, is_restricted: bool) -> str | None:
+def _host_address(service: ObjView, checker: _Checker, *, is_restricted: bool) -> str | None:
     """Return the address of a Service's host ports: '' for all, or None if it has none.
 
     They would bypass source ranges.
@@ -332,7 +332,7 @@ def _port_numbers(endpoint_slice: ObjView) -> _PortNumbers:
 
 
 def _candidates(
-    service: ObjView, slices: Sequence[tuple[ObjView, _PortNumbers]], port: ObjView, family: int, checker: "_Checker"
+    service: ObjView, slices: Sequence[tuple[ObjView, _PortNumbers]], port: ObjView, family: int, checker: _Checker
 ) -> list[_Candidate]:
     annotations = annotations_of(service)
     found: list[_Candidate] = []
@@ -345,7 +345,7 @@ def _candidates(
     return found
 
 
-def _of_entry(entry: ObjView, numbers: Sequence[int], checker: "_Checker", annotations: ObjView) -> list[_Candidate]:
+def _of_entry(entry: ObjView, numbers: Sequence[int], checker: _Checker, annotations: ObjView) -> list[_Candidate]:
     conditions = entry.get("conditions") or {}
     ready = conditions.get("ready") is not False
     serving = bool(conditions.get("terminating")) and conditions.get("serving", ready) is not False

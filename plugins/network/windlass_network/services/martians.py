@@ -32,7 +32,7 @@ def is_address(text: str) -> bool:
     """Return whether the text is an IP address."""
     try:
         _packed(text)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 
@@ -52,7 +52,7 @@ def martian(text: str) -> str:
         return _martian6(ipaddress.IPv6Address(text)) if is_address(text) else "not an IP address"
     try:
         packed = socket.inet_pton(socket.AF_INET, text)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return "not an IP address"
     first = packed[0]
     if first == 127:

@@ -118,7 +118,7 @@ class Repository:
     @asynccontextmanager
     async def opened(
         cls, network: Network, endpoint: Endpoint, reference: Reference, auth: RegistryAuth | None
-    ) -> AsyncIterator["Repository"]:
+    ) -> AsyncIterator[Repository]:
         """Yield a repository, and close its connections afterwards."""
         async with Transport.opened(network, endpoint.ca_file) as transport:
             yield cls(transport, network.clock, endpoint, reference, auth)

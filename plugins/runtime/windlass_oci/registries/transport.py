@@ -52,7 +52,7 @@ class Transport:
 
     @classmethod
     @asynccontextmanager
-    async def opened(cls, network: Network, ca_file: str) -> AsyncIterator["Transport"]:
+    async def opened(cls, network: Network, ca_file: str) -> AsyncIterator[Transport]:
         """Open a pool. The CA file is read each time, so a new one needs no restart."""
         context = await asyncio.to_thread(_tls_context, ca_file)
         async with aiohttp.ClientSession(

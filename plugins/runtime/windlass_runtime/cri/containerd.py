@@ -103,7 +103,7 @@ def installed_version() -> tuple[int, ...]:
         printed = subprocess.run(  # noqa: S603
             command, capture_output=True, text=True, timeout=VERSION_SECONDS, check=False
         ).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ()
     found = re.search(r"(\d+)\.(\d+)\.(\d+)", printed)
     return tuple(map(int, found.groups())) if found else ()
@@ -130,7 +130,7 @@ def oci_runtimes(info: Mapping[str, str]) -> dict[str, str]:
         found = {name: (own.get("options") or {}).get("BinaryName") or name for name, own in config["runtimes"].items()}
         installed = {name: program for name, program in found.items() if find_tool(program)}
         return {**installed, "": found[config["defaultRuntimeName"]]}
-    except (KeyError, ValueError, TypeError, AttributeError):
+    except KeyError, ValueError, TypeError, AttributeError:
         return {}
 
 

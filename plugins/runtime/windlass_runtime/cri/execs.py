@@ -68,7 +68,7 @@ class Command:
         """Return the running processes that can be this command's."""
         return [pid for pid, started in _processes(self.first_pid, self.container_id) if started in self.window]
 
-    def overlaps(self, other: "Command") -> bool:
+    def overlaps(self, other: Command) -> bool:
         """Return whether the processes of two commands could be confused."""
         mine = self.window
         theirs = other.window

@@ -23,7 +23,7 @@ def is_enabled(info: Mapping[str, str]) -> bool:
     """
     try:
         return bool(json.loads(info["config"])["enableSelinux"])
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         return True
 
 

@@ -32,7 +32,7 @@ class SpdyConnection:
         self._names = {stream_id: name for name, stream_id in self._ids.items()}
 
     @classmethod
-    async def open(cls, url: str, names: Sequence[str]) -> "SpdyConnection":
+    async def open(cls, url: str, names: Sequence[str]) -> SpdyConnection:
         """Connect to the URL of an exec or attach, and open the streams. Raises RuntimeDriverError."""
         parts = urlsplit(url)
         if parts.scheme != "http":
@@ -94,7 +94,7 @@ class SpdyConnection:
                 frame = await self._receive_frame()
                 if frame.type == DATA_FRAME and frame.payload and frame.stream_id in self._names:
                     return self._names[frame.stream_id], frame.payload
-        except (OSError, EOFError, FrameError):
+        except OSError, EOFError, FrameError:
             return None
 
     async def write(self, name: str, data: bytes) -> None:

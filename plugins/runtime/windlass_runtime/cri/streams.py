@@ -158,7 +158,7 @@ class SeparateInputStream(AttachStream):
         """Write to stdin. Data is discarded after the process has exited; any other loss makes `wait` fail."""
         try:
             await self._stdin.write(data)
-        except (OSError, RuntimeDriverError):
+        except OSError, RuntimeDriverError:
             if process_exists(self._pid):
                 self._connection.close()
 

@@ -244,7 +244,7 @@ def details_of(response: Any) -> Mapping[str, Any]:
     """
     try:
         return dict(json.loads(response.info.get("info", "{}")))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return {}
 
 

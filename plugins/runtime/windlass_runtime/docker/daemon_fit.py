@@ -77,7 +77,7 @@ def _sees(pid: int, data_dir: Path) -> bool | None:
         return None
     try:
         return existing.samefile(process / "root" / existing.relative_to("/"))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     except OSError:
         return None

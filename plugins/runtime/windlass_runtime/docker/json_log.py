@@ -89,5 +89,5 @@ def _entry(raw: bytes) -> LogLine:
             seconds, _, fraction = stamp.removesuffix("Z").partition(".")
             stamp = f"{seconds}.{fraction:0<9}Z"
         return LogLine(stamp, entry["stream"], content)
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return DAMAGED

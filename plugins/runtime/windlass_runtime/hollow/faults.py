@@ -64,7 +64,7 @@ def parse_config(config: Mapping[str, Any]) -> HollowConfig:
 def _number(annotations: Mapping[str, str], key: str, default: float) -> float:
     try:
         return float(annotations[PREFIX + key])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return default
 
 

@@ -44,7 +44,7 @@ def fill(root: int, path: str, volume: int) -> None:
     """Copy the directory `path` of an image's `root` into a volume, unless that has files. Blocks. Raises OSError."""
     try:
         found = sys_.open_in_root(root, path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return
     try:
         if not all(stat.S_ISDIR(os.fstat(descriptor).st_mode) for descriptor in (found, volume)):

@@ -111,7 +111,7 @@ class Console:
             self._update(client)
         except BlockingIOError:
             return
-        except (OSError, ValueError, struct.error):
+        except OSError, ValueError, struct.error:
             self._drop(client)
 
     def _take(self, kind: int, content: bytes) -> None:

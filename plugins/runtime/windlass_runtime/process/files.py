@@ -65,7 +65,7 @@ def read_json(path: str | Path) -> dict[str, Any] | None:
     """Read a record. Return None if it is missing, or a power failure has truncated it."""
     try:
         return dict(json.loads(read_bytes(path)))
-    except (FileNotFoundError, NotADirectoryError, ValueError):
+    except FileNotFoundError, NotADirectoryError, ValueError:
         return None
 
 
@@ -79,7 +79,7 @@ def start_time(pid: int) -> int:
     """Return a process's start time in clock ticks, or 0 if it has exited. With the pid, it identifies the process."""
     try:
         fields = read_bytes(f"/proc/{pid}/stat").rpartition(b")")[2].split()
-    except (FileNotFoundError, ProcessLookupError, PermissionError):  # not EMFILE, which says nothing about the process
+    except FileNotFoundError, ProcessLookupError, PermissionError:  # not EMFILE, which says nothing about the process
         return 0
     # The fields are counted after the command name, which may contain spaces: 0 is the state and 19 the start time.
     return 0 if fields[0] in b"ZX" else int(fields[19])

@@ -141,7 +141,7 @@ class Monitor:
             if "pipes" in run and run["boot"] == boot_id() and not is_known:
                 served = self._served[container_id] = Served(directory, run)
                 self._selector.register(served.pump, selectors.EVENT_READ, partial(self._step, container_id))
-        except (ProcessLookupError, FileNotFoundError):
+        except ProcessLookupError, FileNotFoundError:
             pass  # it has exited, or was removed
         except (OSError, ValueError) as error:
             if container_id not in self._unserved:

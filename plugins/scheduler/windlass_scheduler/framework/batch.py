@@ -105,7 +105,7 @@ class BatchPlanner:
         self._score_versions = framework.score_versions()
 
     @cached_property
-    def _random(self) -> "np.random.Generator":
+    def _random(self) -> np.random.Generator:
         return np.random.default_rng(self._seed)
 
     def try_out(self, pod: PodInfo, more: int) -> int | Diagnosis:

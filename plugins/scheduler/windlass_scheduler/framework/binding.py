@@ -30,7 +30,7 @@ class Binder:
     """Binds assumed pods. Failures of plugins, the network or the API server are returned, never raised."""
 
     def __init__(
-        self, framework: Framework, table: NodeTable, client: "Client", writer: BindingWriter, clock: Clock
+        self, framework: Framework, table: NodeTable, client: Client, writer: BindingWriter, clock: Clock
     ) -> None:
         self._framework = framework
         self._table = table

@@ -33,13 +33,13 @@ def annotations_for(pod: PodInfo) -> dict[str, str]:
 
 class _Request(NamedTuple):
     pods: Sequence[Assumed]
-    outcomes: "asyncio.Future[Sequence[Exception | None]]"
+    outcomes: asyncio.Future[Sequence[Exception | None]]
 
 
 class BindingWriter:
     """Posts bindings from `run`, which may run in several tasks at once."""
 
-    def __init__(self, client: "Client") -> None:
+    def __init__(self, client: Client) -> None:
         self._client = client
         self._pending: deque[_Request] = deque()
         self._has_pending = asyncio.Event()
@@ -91,7 +91,7 @@ class BindingWriter:
         if self._batching and bindings:
             try:
                 return await self._client.bind_all(bindings)
-            except (NotFoundError, ForbiddenError):
+            except NotFoundError, ForbiddenError:
                 # The server has no batch endpoint, or denies access to it: use one request per pod from now on.
                 self._batching = False
             except Exception as error:  # noqa: BLE001 - forwarded to the callers

@@ -102,9 +102,9 @@ class Scheduler:
 
     def __init__(
         self,
-        client: "Client",
-        informers: "InformerFactory",
-        recorder: "EventRecorder",
+        client: Client,
+        informers: InformerFactory,
+        recorder: EventRecorder,
         *,
         clock: Clock,
         registrations: Sequence[SchedulerPluginRegistration],

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from windlass.client import InformerFactory
 
 
-def follow_events(profile: Profile, tracker: ClusterTracker, informers: "InformerFactory") -> list[Callable[[], None]]:
+def follow_events(profile: Profile, tracker: ClusterTracker, informers: InformerFactory) -> list[Callable[[], None]]:
     """When one of a plugin's objects changes, invalidate its results and retry the pods that may now fit.
 
     Return the functions that remove the handlers.

@@ -50,9 +50,7 @@ class Reporter:
     Deleted pods are ignored. Other failures are logged, and the next attempt reports again.
     """
 
-    def __init__(
-        self, client: "Client", recorder: "EventRecorder", clock: Clock, *, submit: Callable[[Job], None]
-    ) -> None:
+    def __init__(self, client: Client, recorder: EventRecorder, clock: Clock, *, submit: Callable[[Job], None]) -> None:
         self._client = client
         self._recorder = recorder
         self._clock = clock

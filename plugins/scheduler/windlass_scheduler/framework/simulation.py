@@ -30,7 +30,7 @@ class Simulations:
     start_binding: Callable[[QueuedPod, str, frozenset[str], int | None], None]
     is_running: asyncio.Event = field(default_factory=asyncio.Event)
 
-    async def open(self, plugin: str) -> "TableSimulation":
+    async def open(self, plugin: str) -> TableSimulation:
         """See `SchedulerHandle.simulation`."""
         await self.is_running.wait()
         return TableSimulation(self, plugin)

@@ -183,7 +183,7 @@ class RemoteDriver:
                 await asyncio.wait_for(self._calls.at_once(service, "fault", mount), CONDITION_SECONDS)
             else:
                 await self._calls.probe(service)
-        except (TimeoutError, VolumeDriverError):
+        except TimeoutError, VolumeDriverError:
             await self._calls.at_once(service, "abort", mount)
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:
@@ -230,7 +230,7 @@ class RemoteDriver:
                 return VolumeUsage(**in_worker("usage", path=path))
             saved = service.with_saved_secret(mount)
             return replace(saved, share=share.according_to(dict(saved.secret))).usage(mount)
-        except (ShareError, OSError):
+        except ShareError, OSError:
             return VolumeUsage()  # the volume's condition reports the cause
 
     async def node_get_volume_condition(self, persistent_volume: Obj, staging: str) -> str:

@@ -29,7 +29,7 @@ class KernelService:
     share: Share
     state_dir: Path
 
-    def with_saved_address(self, staging: Staging) -> "KernelService":
+    def with_saved_address(self, staging: Staging) -> KernelService:
         """Return the service at the address from which a volume is mounted."""
         saved = read_or_empty(self._address_file(staging))
         return replace(self, share=self.share.according_to({LOCATION: saved})) if saved else self

@@ -107,7 +107,7 @@ class Share:
             return self
         try:
             current = self.of(json.loads(secret[LOCATION]))
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             raise invalid(f"the key {LOCATION} of the class's Secret is damaged; run `windlass storage add`") from None
         if current.id != self.id:  # a later class of the same name
             return self

@@ -85,7 +85,7 @@ class Stream:
         try:
             while True:
                 events.append(self.next())
-        except (StopIteration, ConnectionError, ssl.SSLError, json.JSONDecodeError):
+        except StopIteration, ConnectionError, ssl.SSLError, json.JSONDecodeError:
             return events
 
     def close(self) -> None:
@@ -133,7 +133,7 @@ class ApiServer:
     options: tuple[str, ...] = ()
     environment: Mapping[str, str] = field(default_factory=dict)
     contexts: dict[str, ssl.SSLContext] = field(default_factory=dict)
-    process: "subprocess.Popen[bytes] | None" = None
+    process: subprocess.Popen[bytes] | None = None
     _idle: defaultdict[str, deque[ssl.SSLSocket]] = field(default_factory=lambda: defaultdict(deque))
 
     def start(self) -> None:

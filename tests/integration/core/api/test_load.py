@@ -156,7 +156,7 @@ class KeptConnection:
         kept = self._connection is not None
         try:
             return self._exchange(verb, request)
-        except (OSError, ConnectionError):
+        except OSError, ConnectionError:
             self._close()
             if not kept:
                 raise

@@ -40,7 +40,7 @@ class Sippers:
                 connection.settimeout(0)
                 try:
                     self.sips += len(connection.recv(1))
-                except (OSError, ssl.SSLError, ValueError):
+                except OSError, ssl.SSLError, ValueError:
                     continue
 
 

@@ -158,7 +158,7 @@ def test_a_server_killed_in_the_middle_of_streams(mortal, configmaps):
         while not stop.is_set():
             try:
                 answer = api.request("POST", configmaps, {"metadata": {"name": f"w{number:05}"}})
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 return
             if answer.status == 201:
                 acknowledged.append(f"w{number:05}")

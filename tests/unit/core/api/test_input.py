@@ -196,7 +196,7 @@ async def test_a_body_of_another_namespace(api, make):
 def test_any_path_parses_or_is_rejected(raw):
     try:
         parsed = parse_path(b"/" + raw)
-    except (BadRequestError, NotFoundError):
+    except BadRequestError, NotFoundError:
         return
     assert ".." not in parsed.text.split("/")
     assert "\x00" not in parsed.text

@@ -128,7 +128,7 @@ def test_any_bytes_are_json_or_rejected(body):
     for parse in (parse_value, parse_object, parse_yaml):
         try:
             parse(body)
-        except (BadRequestError, TooLargeError):
+        except BadRequestError, TooLargeError:
             continue
 
 
@@ -225,5 +225,5 @@ def _same(left, right):
             and all(_same(left[key], right[key]) for key in left)
         )
     if isinstance(left, list):
-        return isinstance(right, list) and len(left) == len(right) and all(map(_same, left, right))
+        return isinstance(right, list) and len(left) == len(right) and all(map(_same, left, right, strict=False))
     return left == right

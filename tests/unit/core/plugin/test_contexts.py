@@ -101,7 +101,7 @@ def typed(context: NodeContext):
     return context
 
 
-def quoted(context: "windlass.NodeContext"):  # noqa: F821 - as with an import that only type checkers run
+def quoted(context: windlass.NodeContext):  # noqa: F821 - as with an import that only type checkers run
     return context
 
 

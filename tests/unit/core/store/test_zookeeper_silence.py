@@ -37,7 +37,7 @@ class SilentServer:
             writer.write(struct.pack(">i", len(answer)) + answer)
             while await reader.read(65536):
                 self.requests += 1
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             return
         finally:
             writer.close()

@@ -75,7 +75,7 @@ class Server:
                 if len(waiting) >= self._hold:
                     await self._send(writer, b"".join(waiting))
                     waiting.clear()
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             return
         finally:
             writer.close()

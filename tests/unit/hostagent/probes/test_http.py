@@ -34,7 +34,7 @@ async def server(answer, *, tls=None):
             if asyncio.iscoroutine(result):
                 await result
             await writer.drain()
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             requests.append("broken")
         finally:
             writer.close()

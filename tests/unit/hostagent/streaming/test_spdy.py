@@ -95,7 +95,7 @@ def test_garbage_never_surprises(junk):
     session = SpdySession()
     try:
         session.receive(junk)
-    except (FrameError, HeaderBlockError):
+    except FrameError, HeaderBlockError:
         return
     assert len(session.to_send()) <= 4096
 

@@ -76,7 +76,7 @@ class Cluster:
             pod = await queue.get()
             try:
                 await self._handle(pod, node)
-            except (ConflictError, NotFoundError):  # what lost a race comes again as another event
+            except ConflictError, NotFoundError:  # what lost a race comes again as another event
                 continue
 
     async def _handle(self, pod, node):

@@ -36,7 +36,7 @@ class Control:
         """Responses do not name their request, so a thread could otherwise read another's."""
 
     @classmethod
-    def connect(cls, run_dir: Path) -> "Control | None":
+    def connect(cls, run_dir: Path) -> Control | None:
         """Connect to the supervisor; None if none runs."""
         connection = socket.socket(socket.AF_UNIX)
         connection.settimeout(TIMEOUT_SECONDS)

@@ -72,7 +72,7 @@ def _start_ticks(pid: int) -> int:
     """Return a process's start time in clock ticks since boot; 0 when there is no such process or it is a zombie."""
     try:
         after_name = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0
     return 0 if after_name[0] in ("Z", "X") else int(after_name[19])
 
@@ -231,7 +231,7 @@ class Records:
             raw = json.loads((self.run_dir / f"{name}.json").read_text())
             optional = {field_name: raw[key] for key, field_name in OPTIONAL_KEYS.items() if key in raw}
             return ProcessRecord(name, int(raw["pid"]), int(raw["startTicks"]), **optional)
-        except (FileNotFoundError, ValueError, KeyError):
+        except FileNotFoundError, ValueError, KeyError:
             return None
 
     def _find_running(self) -> dict[str, ProcessRecord]:

@@ -67,7 +67,7 @@ def move_workloads(restore: Restore) -> None:
                 continue  # it stays tied to a node that the drill does not have
             _provide_files(restore, template, is_pinned=bool(lost))
             _warn_of_labels(restore, template)
-        except (AttributeError, KeyError, TypeError):
+        except AttributeError, KeyError, TypeError:
             if template.holder["kind"] != "ControllerRevision":  # the API does not validate its data
                 raise
 

@@ -32,7 +32,7 @@ async def wait_for_docker(client: Client, namespace: str, claim_name: str) -> No
     try:
         problem = await _wait(client, claim["spec"]["volumeName"])
         volume = await client.get(PERSISTENTVOLUMES, claim["spec"]["volumeName"])
-    except (ForbiddenError, NotFoundError):  # only an administrator can read volumes and nodes
+    except ForbiddenError, NotFoundError:  # only an administrator can read volumes and nodes
         return
     if problem:
         click.echo(

@@ -152,7 +152,7 @@ async def _check_not_running(client: Client, group: Group) -> None:
             await client.raw("GET", f"/api/v1/nodes/{group.node}/proxy/healthz")
     except ForbiddenError:
         pass  # without the probe, the Ready condition decides
-    except (ApiError, TimeoutError):
+    except ApiError, TimeoutError:
         return
     advice = "Without --from-backup nothing is lost. If its disk has failed, add --force"
     raise WindlassError(f"the volume is on node {group.node}, which is running. {advice}")

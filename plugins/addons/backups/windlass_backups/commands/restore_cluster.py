@@ -164,7 +164,7 @@ def _list(repository: Repository, *, ignore_unreadable: bool) -> Sequence[Snapsh
     return listing.snapshots
 
 
-async def _limit_egress(data_dir: DataDir, limit: "EgressLimit | None") -> None:
+async def _limit_egress(data_dir: DataDir, limit: EgressLimit | None) -> None:
     client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
     try:
         await apply_limit(client, limit)
@@ -208,10 +208,10 @@ def _plan(
     snapshots: Sequence[Snapshot],
     wanted_id: str,
     standby: str,
-    target: "Target",
+    target: Target,
     *,
     dry_run: bool,
-) -> "Prepared":
+) -> Prepared:
     from windlass_backups.cluster.choosing import choose  # noqa: PLC0415 - as above
     from windlass_backups.cluster.preparing import download, prepare  # noqa: PLC0415
 
@@ -226,7 +226,7 @@ def _plan(
     return prepared
 
 
-def _restore_store(repository: Repository, prepared: "Prepared", standby: str, data_dir: DataDir) -> None:
+def _restore_store(repository: Repository, prepared: Prepared, standby: str, data_dir: DataDir) -> None:
     options = ("--force", "--store", prepared.store, "--planned", "drill" if standby == DRILL else "recovery")
     data_dir.prepare()
     write_atomically(data_dir.root / BEGUN, "", sync=True)

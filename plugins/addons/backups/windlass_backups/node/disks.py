@@ -37,7 +37,7 @@ class Disk:
     is_rclone: bool = False
 
     @classmethod
-    async def of(cls, node: WorkerNode, path: Path) -> "Disk":
+    async def of(cls, node: WorkerNode, path: Path) -> Disk:
         """Look up the file system of an existing path. Raises OSError."""
         reserved_bytes, reserved_inodes = await node.eviction_thresholds(str(path))
         return cls(node, path, reserved_bytes, reserved_inodes, await in_own_thread(is_rclone_mount, path))

@@ -28,7 +28,7 @@ class Footprint:
         return "/".join(map(str, astuple(self)))
 
     @classmethod
-    def from_tag(cls, value: str) -> "Footprint | None":
+    def from_tag(cls, value: str) -> Footprint | None:
         """Parse a tag. Return None for a backup of release 0.3.0, which has none."""
         try:
             full_bytes, sparse_bytes, inodes = map(int, value.split("/"))

@@ -125,7 +125,7 @@ def _is_new_lost_and_found(path: Path) -> bool:
 async def _fill_plain(task: Task, repository: Repository, snapshot: Snapshot, scratch: Disk) -> Obj:
     try:
         losses = await plain_restore.fill(task, repository, snapshot, scratch)
-    except (TaskError, ResticError):
+    except TaskError, ResticError:
         # A file that the server has not taken would be retried forever, and keep the volume on this node.
         with suppress(OSError):  # the first error is the cause
             await in_own_thread(_empty, task.directory())

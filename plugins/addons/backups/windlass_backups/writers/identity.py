@@ -49,7 +49,7 @@ class Writer:
             standby=standby if standby in ("", DRILL) else STANDBY,
         )
 
-    def successor(self, standby: str = "") -> "Writer":
+    def successor(self, standby: str = "") -> Writer:
         """Return the writer that continues this one's backups."""
         # A writer on standby has written nothing that could be inherited.
         ancestors = self.ancestors if self.standby else (*self.ancestors, self.id)

@@ -243,7 +243,7 @@ def extract(archive: tarfile.TarFile, name: str, root: Path) -> None:
 def _write(archive: tarfile.TarFile, member: tarfile.TarInfo, path: Path) -> None:
     try:
         content = archive.extractfile(member)
-    except (KeyError, RecursionError):
+    except KeyError, RecursionError:
         content = None
     if content is None:
         raise OSError(f"{member.name!r} is a link to no file of the archive")

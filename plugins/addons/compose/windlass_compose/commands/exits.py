@@ -38,7 +38,7 @@ async def exits_of(
                 return
 
 
-async def _states(client: Client, target: Target, listed: Obj | None) -> AsyncGenerator[dict[str, Obj], None]:
+async def _states(client: Client, target: Target, listed: Obj | None) -> AsyncGenerator[dict[str, Obj]]:
     """Yield the project's pods by UID after each change. It continues after a restart of the API server."""
     while True:
         try:

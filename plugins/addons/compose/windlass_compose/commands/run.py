@@ -180,7 +180,7 @@ def _attach_until_exit(target: Target, pod: Obj, *, terminal: bool) -> int:
             try:
                 attach()
                 is_attached = True
-            except (BadRequestError, NotFoundError):
+            except BadRequestError, NotFoundError:
                 time.sleep(waiting.POLL_SECONDS)
     if not is_attached:
         startup.result()

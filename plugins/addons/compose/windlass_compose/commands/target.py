@@ -116,7 +116,7 @@ class Target:
         return self.cluster.within(self._namespace or namespace_of({"name": self.name}))
 
     @contextmanager
-    def locked(self, names: Sequence[str]) -> "Iterator[ProjectLock]":
+    def locked(self, names: Sequence[str]) -> Iterator[ProjectLock]:
         """Keep other commands from changing the project. `names` are the services on the command line."""
         from windlass_compose.locking import ProjectLock  # noqa: PLC0415 - a command that only reads needs no event loop
 

@@ -16,7 +16,7 @@ def lacks_project(settings: Path, default_root: Path, project: str, volume_names
         if any(volume.name in volume_names for volume in (root / "volumes").iterdir()):
             return False
         return all(_project_of(container) != project for container in (root / "containers").iterdir())
-    except (AttributeError, KeyError, OSError, TypeError, ValueError):
+    except AttributeError, KeyError, OSError, TypeError, ValueError:
         return False
 
 

@@ -26,12 +26,12 @@ class GuardWorker:
         """Return whether the node has or needs holds."""
         return bool(namespaces_of(node))
 
-    async def run(self, node: "GuardedNode") -> None:
+    async def run(self, node: GuardedNode) -> None:
         """Keep the holds and report other writers, until the node has no project."""
         if node.docker_endpoint:
             await self._guard_of(node).run()
 
-    async def check_start(self, node: "GuardedNode", pod: Obj, container: Obj) -> str:
+    async def check_start(self, node: GuardedNode, pod: Obj, container: Obj) -> str:
         """Return why a container must wait, or ''."""
         return await self._guard_of(node).check_start(pod, container) if node.docker_endpoint else ""
 
@@ -41,7 +41,7 @@ class GuardWorker:
 
         await purge(self._state_dir)
 
-    def _guard_of(self, node: "GuardedNode") -> "NodeGuard":
+    def _guard_of(self, node: GuardedNode) -> NodeGuard:
         from windlass_compose.guard.node import NodeGuard  # noqa: PLC0415
 
         if self._guard is None:

@@ -51,7 +51,7 @@ class _Search:
         path = self._reading.path
         try:
             file = parse_file(path, path, self.session.read(path) or b"", self.session)
-        except (ComposeError, ValueError):
+        except ComposeError, ValueError:
             return []
         return [document.value for document in file.documents]
 

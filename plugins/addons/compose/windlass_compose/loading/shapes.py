@@ -95,7 +95,7 @@ class Shape:
             return earlier + [item for item in later if _content(item) not in known]
         return later
 
-    def member(self, key: str | int) -> "Shape":  # noqa: ARG002
+    def member(self, key: str | int) -> Shape:  # noqa: ARG002
         """Return the shape of a member."""
         return ANYTHING
 

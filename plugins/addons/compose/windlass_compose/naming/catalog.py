@@ -72,7 +72,7 @@ class Catalog:
         """Return the catalog. It is empty if the cluster has no registry, or the user may not list its images."""
         try:
             specs = [record["spec"] for record in (await client.list(PUSHED_IMAGES, namespace))["items"]]
-        except (ForbiddenError, NotFoundError):
+        except ForbiddenError, NotFoundError:
             specs = []
         images = [
             Stored(

@@ -89,7 +89,7 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
     """Yield what a workload waits for. As in Compose, it goes on without an optional dependency that has failed."""
     try:
         dependencies = parse_dependencies(annotations_of(workload).get(DEPENDS_ON, "[]"))
-    except (ValueError, TypeError, LookupError, RecursionError):
+    except ValueError, TypeError, LookupError, RecursionError:
         yield Obstacle(f"the annotation {DEPENDS_ON} is invalid; apply the Compose file again", is_failure=True)
         return
     for dependency in dependencies:

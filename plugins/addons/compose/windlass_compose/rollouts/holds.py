@@ -181,7 +181,7 @@ class HoldController:
     ) -> list[Obj]:
         try:
             listening = [(pod, await open_ports(self._client, pod)) for pod in pods]
-        except (ApiError, TimeoutError):  # as with the host's network; fall back to readiness
+        except ApiError, TimeoutError:  # as with the host's network; fall back to readiness
             return [] if all(has_condition(pod, "Ready") for pod in pods) else list(services)
         return [
             service

@@ -105,7 +105,7 @@ class ReadinessController:
             own = await open_ports(self._client, pod)
         except BadRequestError:  # it uses the host's network
             return ""
-        except (ApiError, TimeoutError):
+        except ApiError, TimeoutError:
             # A node that cannot be queried must not stop rollouts, so fall back to a fixed delay.
             return "" if seconds >= SETTLE_SECONDS else "a known port"
         return awaited_ports(own, previous, seconds, must_listen=must_listen)

@@ -66,7 +66,7 @@ class Project:
     namespace: str
     local: LocalReader | None
     facts: Facts = field(default_factory=Facts)
-    drafts: dict[str, "Draft"] = field(default_factory=dict)
+    drafts: dict[str, Draft] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
     volume_claims: dict[str, str] = field(default_factory=dict)
     host_ports: dict[tuple[int, str], list[HostPort]] = field(default_factory=dict)
@@ -137,8 +137,8 @@ class Draft:
     stops_first: bool = False
     saved_paths: dict[str, str] = field(default_factory=dict)
     writes: bool = False
-    host: "Draft | None" = field(default=None, compare=False)
-    guests: list["Draft"] = field(default_factory=list, compare=False)
+    host: Draft | None = field(default=None, compare=False)
+    guests: list[Draft] = field(default_factory=list, compare=False)
     node: str = ""
 
     @cached_property
@@ -194,7 +194,7 @@ class Draft:
             found = found.get(key) or {}
         return found
 
-    def dependents(self, condition: str) -> Iterator["Draft"]:
+    def dependents(self, condition: str) -> Iterator[Draft]:
         """Yield the services that wait for this one with a condition."""
         for other in self.project.drafts.values():
             if other.section("depends_on", self.name).get("condition") == condition:

@@ -165,7 +165,7 @@ class ImageFacts:
         """Read that value, or return None if it is damaged. A later release may have added keys."""
         try:
             return cls(**{key: value for key, value in json.loads(text).items() if key in cls.__annotations__})
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             return None
 
 

@@ -105,7 +105,7 @@ def _parse(data: Any) -> tuple[int, str, str] | None:
             return None
         if not isinstance(target, str) or not str.isprintable(accept):  # `accept` becomes a header
             return None
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         return None
     return number, target, accept
 

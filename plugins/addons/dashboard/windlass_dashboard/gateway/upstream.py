@@ -62,7 +62,7 @@ class Upstream:
                 await response.prepare(request)
                 async for chunk in stream.chunks:
                     await response.write(chunk)
-            except (ApiError, ConnectionError):
+            except ApiError, ConnectionError:
                 if request.transport is not None:
                     request.transport.close()  # a truncated body must not look complete
             return response

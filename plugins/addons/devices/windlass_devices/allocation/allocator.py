@@ -285,7 +285,7 @@ class Allocator:
             claims.append(PodClaim(ENTRY_NAME, extended.obj, None))
         try:
             solution = self._inventory.search_on(node).solve(self._requests(claims)) if node else None
-        except (AllocationError, LimitError):
+        except AllocationError, LimitError:
             solution = None
         if solution is None:
             return PluginStatus(

@@ -58,7 +58,7 @@ class DynamicResources:
         if self._allocator is not None:
             self._allocator.close()
 
-    def _active(self) -> "Allocator":
+    def _active(self) -> Allocator:
         if self._allocator is None:
             from windlass_devices.allocation.allocator import Allocator  # noqa: PLC0415 - free while it is unused
 

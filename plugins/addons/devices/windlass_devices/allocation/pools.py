@@ -79,7 +79,7 @@ class Slice:
             for name, counter in counter_set["counters"].items()
         }
 
-    def for_node(self, node: ObjView) -> "Slice | None":
+    def for_node(self, node: ObjView) -> Slice | None:
         """Return the part of the slice that a node can use, if any."""
         if not self.spec.get("perDeviceNodeSelection"):
             return self if _is_reachable(node, self.spec) else None

@@ -33,7 +33,7 @@ def evaluate(search: Search, requests: Requests) -> Outcome:
         return Outcome(NO_DEVICES)
     try:
         return Outcome(_single_request(search, requests) or _constraint(search, requests) or TOGETHER)
-    except (AllocationError, LimitError):
+    except AllocationError, LimitError:
         return Outcome(TOGETHER)
 
 

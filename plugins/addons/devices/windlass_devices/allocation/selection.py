@@ -63,7 +63,7 @@ def quoted(text: str) -> str:
 
 
 @bounded_cache(256, max_bytes=32 << 20, expansion=200, is_transient=False)
-def _compiled(expression: str) -> "DeviceSelector":
+def _compiled(expression: str) -> DeviceSelector:
     from windlass_kinds.cel.devices import DeviceSelector  # noqa: PLC0415 - importing CEL takes 50 ms
 
     return DeviceSelector(expression)

@@ -33,7 +33,7 @@ class CdiDevices:
         self._problems: Sequence[str] = ()
         self._changed = asyncio.Event()
 
-    async def _catalog(self) -> "Catalog":
+    async def _catalog(self) -> Catalog:
         from windlass_devices.cdi.catalog import CatalogReader  # noqa: PLC0415
 
         self._reader = self._reader or CatalogReader(self._directories)

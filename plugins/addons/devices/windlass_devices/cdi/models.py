@@ -28,7 +28,7 @@ def _query(command: Sequence[str]) -> dict[str, Model]:
     """Run a program whose lines have a GPU's names, its model and its memory. Return {} if it fails."""
     try:
         printed = subprocess.run(command, capture_output=True, timeout=QUERY_SECONDS, check=True).stdout  # noqa: S603
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return {}
     models: dict[str, Model] = {}
     for line in printed.decode(errors="replace").splitlines():

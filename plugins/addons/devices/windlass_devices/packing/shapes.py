@@ -33,7 +33,7 @@ class Shape(NamedTuple):
     terms: tuple[Term, ...] = ((),)
 
     @classmethod
-    def of(cls, pod: PodRequirements) -> "Shape":
+    def of(cls, pod: PodRequirements) -> Shape:
         """Return a pod's shape."""
         resource = device_resource(pod)
         if pod.device_share is not None:
@@ -76,13 +76,13 @@ class Free(NamedTuple):
     devices: Counts
 
     @classmethod
-    def of(cls, nodes: NodeColumns, resource: str) -> "Free":
+    def of(cls, nodes: NodeColumns, resource: str) -> Free:
         """Return what nodes have free."""
         cpu = nodes.allocatable("cpu") - nodes.requested("cpu")
         memory = nodes.allocatable("memory") - nodes.requested("memory")
         return cls(cpu, memory, np.sort(nodes.free_shares(resource), axis=1))
 
-    def after(self, shape: Shape) -> "Free":
+    def after(self, shape: Shape) -> Free:
         """Return what is left after a pod takes the fullest devices that fit."""
         fits = self.devices >= shape.thousandths
         is_taken = fits & (fits.cumsum(axis=1) <= shape.devices)

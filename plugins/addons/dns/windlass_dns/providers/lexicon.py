@@ -84,7 +84,7 @@ class Lexicon:
         return response["records"]
 
 
-def _exchange(process: "subprocess.Popen[str]", line: str) -> str:
+def _exchange(process: subprocess.Popen[str], line: str) -> str:
     """Return the response to a line, or '' if the process has exited."""
     if process.stdin is None or process.stdout is None:
         return ""

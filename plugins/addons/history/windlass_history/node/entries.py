@@ -54,7 +54,7 @@ def parse(log_format: str, data: bytes) -> Iterator[Entry]:
     for raw in data.split(b"\n")[:-1]:
         try:
             yield parse_one(raw)
-        except (ValueError, LookupError, TypeError, AttributeError, OverflowError):
+        except ValueError, LookupError, TypeError, AttributeError, OverflowError:
             continue
 
 

@@ -29,7 +29,7 @@ async def serve(collector: Collector, request: WorkerRequest) -> WorkerResponse:
 def _uids(body: bytes) -> list[str]:
     try:
         uids = json.loads(body)["uids"]
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         uids = None
     if not (isinstance(uids, list) and all(isinstance(uid, str) and uid.isascii() for uid in uids)):
         raise BadRequestError('the body must be {"uids": [...]}, with the uids of pods')

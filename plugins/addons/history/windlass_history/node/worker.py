@@ -24,7 +24,7 @@ class HistoryWorker:
         self._node: ContainerNode | None = None
 
     @cached_property
-    def _collector(self) -> "Collector":
+    def _collector(self) -> Collector:
         from windlass_history.node.archive import Archive  # noqa: PLC0415
         from windlass_history.node.collector import Collector  # noqa: PLC0415
 

@@ -48,12 +48,12 @@ class HealthRoute:
         return database.problem
 
 
-async def _failures_of(url: str, peer: "Transport") -> list[Obj]:
+async def _failures_of(url: str, peer: Transport) -> list[Obj]:
     from windlass.client import Client  # noqa: PLC0415 - a single server does not need it
 
     try:
         async with asyncio.timeout(PEER_SECONDS):
             response = await Client(peer).raw("GET", HEALTH, params={"local": "true"})
-    except (ApiError, TimeoutError):  # it is older, or down, which is reported for its node
+    except ApiError, TimeoutError:  # it is older, or down, which is reported for its node
         return []
     return [{"server": url, **failure} for failure in orjson.loads(response.body)["failures"]]

@@ -121,6 +121,6 @@ async def erase_logs(server: ServerContext, node: str, uids: Sequence[str]) -> b
         for start in range(0, len(uids), MAX_KEPT):
             async with asyncio.timeout(ERASE_SECONDS):
                 await server.client.raw("POST", _path(node, "erasures"), body={"uids": uids[start : start + MAX_KEPT]})
-    except (ApiError, TimeoutError):
+    except ApiError, TimeoutError:
         return False
     return True

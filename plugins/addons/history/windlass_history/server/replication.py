@@ -62,7 +62,7 @@ class Replication:
         async with self._server.peers() as peers:
             await every(*(self._fetch_from(url, peer, notifies=notifies) for url, peer in peers.items()))
 
-    async def _fetch_from(self, url: str, peer: "Transport", *, notifies: bool) -> None:
+    async def _fetch_from(self, url: str, peer: Transport, *, notifies: bool) -> None:
         from windlass.client import Client  # noqa: PLC0415 - see `fetch`
 
         database = self._recorder.database

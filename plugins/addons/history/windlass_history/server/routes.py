@@ -51,7 +51,7 @@ def _time(req: Any, parameter: str, default: float) -> float:
         return default
     try:
         return max(parse_rfc3339(text).timestamp(), 0)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise BadRequestError(f"the parameter {parameter} must be an RFC 3339 time, not {text[:80]!r}") from None
 
 

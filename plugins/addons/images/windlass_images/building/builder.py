@@ -124,7 +124,7 @@ class _Build:
         is_required = bool(setting) and not self._build.is_preview
         return await bytecode_layers(base, dependencies.layers, self._steps, is_required=is_required)
 
-    def _containers(self) -> "Containers":
+    def _containers(self) -> Containers:
         from windlass_images.building.running.containers import Containers  # noqa: PLC0415 - few builds run a step
 
         places = [self._settings.run_in] if self._settings.run_in else PLACES

@@ -55,7 +55,7 @@ class Cache:
                 return None
             for path in (self._record_path(key), *(blob.path for blob in blobs)):
                 os.utime(path)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         return Entry(blobs, record["facts"])
 

@@ -117,7 +117,7 @@ class Package:
         roots: Sequence[str],
         sources: Mapping[str, Any] | None = None,
         files: Mapping[str, Generated] | None = None,
-    ) -> "Package":
+    ) -> Package:
         """Return a copy with more `fields` of `project`, import `roots`, uv's `sources`, and `files` of the image."""
         given = {key: value for key, value in fields.items() if value}
         project = self.pyproject.get("project", dict[str, Any]()) | given

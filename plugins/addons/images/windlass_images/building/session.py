@@ -55,7 +55,7 @@ class Builder:
 
     @classmethod
     @contextmanager
-    def opened(cls, client: Client | None, report: Report) -> Iterator["Builder"]:
+    def opened(cls, client: Client | None, report: Report) -> Iterator[Builder]:
         """Yield a builder, whose images are valid inside the block. An OSError in it becomes a BuildError."""
         with _as_build_errors():
             cache = Cache(default_directory())

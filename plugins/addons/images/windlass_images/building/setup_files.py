@@ -35,7 +35,7 @@ def setup_arguments(directory: Path) -> dict[str, Any]:
         return {}
     try:
         return _configured(read_text(directory / "setup.cfg")) | _called(read_text(directory / "setup.py"))
-    except (SyntaxError, ValueError, configparser.Error):
+    except SyntaxError, ValueError, configparser.Error:
         return {OWN_CODE: UNKNOWN}
 
 

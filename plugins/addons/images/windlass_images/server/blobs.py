@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from io import BufferedRandom
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import ConflictError, TooLargeError
 from windlass.aio import shielded
@@ -26,14 +26,13 @@ from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_images.image import blob_path
 from windlass_images.server.errors import InvalidContentError, NoSpaceError, QuotaError, UnknownContentError
 
-T = TypeVar("T")
 UPLOAD = "upload-"
 MAX_FILES = 20_000
 """For each namespace. A sweep reads all of its entries."""
 USAGE = ".usage"
 
 
-async def on_disk(work: Callable[..., T], *arguments: Any) -> T:
+async def on_disk[T](work: Callable[..., T], *arguments: Any) -> T:
     """Finish a blocking call, even if cancelled. A slow disk must not occupy the threads that other requests need."""
     return await shielded(in_own_thread(partial(work, *arguments)))
 
@@ -134,7 +133,7 @@ class Blobs:
         """Raise NoSpaceError unless the disk's reserve stays free."""
         check_reserve(self.root, self.config["reserve_bytes"], added_bytes)
 
-    def start_upload(self, *, is_replica: bool = False) -> "Upload":
+    def start_upload(self, *, is_replica: bool = False) -> Upload:
         """Open a new upload. A replica has passed the limits on another server, so only the reserve applies to it."""
         path = self.directory / f"{UPLOAD}{secrets.token_hex(16)}"
         with _locked(self.root):
@@ -143,7 +142,7 @@ class Blobs:
             with self._counting(0, 1, is_limited=not is_replica):
                 return Upload(self, path, path.open("x+b"), is_replica=is_replica)
 
-    def resume_upload(self, identifier: str) -> "Upload":
+    def resume_upload(self, identifier: str) -> Upload:
         """Open an earlier upload. Raises UnknownContentError and ConflictError."""
         path = self.directory / f"{UPLOAD}{identifier}"
         with _locked(self.root):

@@ -136,7 +136,7 @@ class Reclaimer:
                 await self._server.client.delete(
                     PUSHED_IMAGES, metadata["name"], namespace, resource_version=metadata["resourceVersion"]
                 )
-            except (ConflictError, NotFoundError):
+            except ConflictError, NotFoundError:
                 return False
             if record["spec"].get("tag"):
                 await self._report(record, cause)

@@ -43,7 +43,7 @@ class Repositories:
     blobs: Blobs
 
     @classmethod
-    async def of(cls, server: ServerContext, root: Path, namespace: str) -> "Repositories":
+    async def of(cls, server: ServerContext, root: Path, namespace: str) -> Repositories:
         """Return those of an existing namespace."""
         found = server.reader.get("namespaces", "", namespace) or await server.client.get(NAMESPACES, namespace)
         return cls(server, namespace, Blobs(root, found["metadata"]["uid"], server.config))
@@ -200,7 +200,7 @@ class Repositories:
         record = {"metadata": metadata, "spec": {**spec, **tag, "repository": reference.name}}
         try:
             await self.server.client.update(PUSHED_IMAGES, record)
-        except (AlreadyExistsError, ConflictError):  # another push has created it meanwhile
+        except AlreadyExistsError, ConflictError:  # another push has created it meanwhile
             await self.server.client.update(PUSHED_IMAGES, record)
 
     async def delete(self, reference: PushedReference, *, force: bool) -> None:

@@ -31,7 +31,7 @@ class NetworkCheck:
     protection: Protection | None
 
     @classmethod
-    def of(cls, data_dir: DataDir, server: str, options: dict[str, Any]) -> "NetworkCheck":
+    def of(cls, data_dir: DataDir, server: str, options: dict[str, Any]) -> NetworkCheck:
         """Read the cluster's choice. Raises WindlassError."""
         protection = None if options["runtime"] == "hollow" else read_protection(data_dir)
         node_ip = "" if options["node_ip"] in (None, "auto") else options["node_ip"]

@@ -125,7 +125,7 @@ class Bundle:
             return cls(path, Manifest.of(document))
         except OSError as error:
             raise BundleError(f"cannot read {path}: {error.strerror}") from None
-        except (zipfile.BadZipFile, KeyError, TypeError, ValueError):
+        except zipfile.BadZipFile, KeyError, TypeError, ValueError:
             raise BundleError(f"{path} is incomplete, or is not a bundle; copy it again") from None
 
     def verify(self) -> None:
@@ -182,7 +182,7 @@ class Bundle:
                 if file is None:
                     raise self._damaged(name)
                 yield file
-        except (tarfile.TarError, KeyError):
+        except tarfile.TarError, KeyError:
             raise self._damaged(name) from None
 
     def _check(self, name: str, file: IO[bytes]) -> None:

@@ -222,7 +222,7 @@ class Timeline:
                     total += counts[node]
             ended += 1
         names = (node for node, count in reversed(counts.items()) for _ in range(count))
-        return ended, list(map(Placement, gang.pods(), names))
+        return ended, list(map(Placement, gang.pods(), names, strict=False))
 
     def _by_expected_end(self, waiting: Gang) -> list[Slot]:
         """Return the slots in the order in which a waiting gang counts on them to become free.

@@ -20,7 +20,7 @@ PLUGIN = "windlass-scheduler-traces"
 @click.option("--duration", type=Seconds(), help="Stop after this time, such as 8h.  [default: at Ctrl-C]")
 @click.option("--snapshot", is_flag=True, help="Record only the current state.")
 @plugin_options(PLUGIN)
-async def record(file: Path, duration: float | None, *, snapshot: bool, client: "Client") -> None:
+async def record(file: Path, duration: float | None, *, snapshot: bool, client: Client) -> None:
     """Record the cluster's nodes and pods, and the pods' arrivals and departures, to a new FILE.
 
     The file has names, labels, requests and placement rules. It has no Secrets, environment variables, commands or

@@ -78,7 +78,7 @@ class Input:
         if peeking.size_of(self._descriptor) > self._size:
             try:
                 data, self._is_full = peeking.peek(self._descriptor)
-            except (OSError, ImportError):
+            except OSError, ImportError:
                 self._consume()
                 return
             self._size += self._copy.write(data[self._size :])

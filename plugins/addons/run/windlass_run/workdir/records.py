@@ -21,7 +21,7 @@ def signature_of(path: Path) -> str:
     """Return a text that changes with a local file, or '' if there is none."""
     try:
         status = path.lstat()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return ""
     return f"{status.st_size} {status.st_mtime_ns} {status.st_ino}"
 

@@ -31,7 +31,7 @@ class Schema:
     definitions: Obj
 
     @classmethod
-    def of_kind(cls, document: Obj, kind: str) -> "Schema | None":
+    def of_kind(cls, document: Obj, kind: str) -> Schema | None:
         """Return the schema of a kind in the document of its API version, or None."""
         definitions = (document.get("components") or {}).get("schemas") or {}
         for body in definitions.values():
@@ -50,11 +50,11 @@ class Schema:
         return list(self.body.get("required", ()))
 
     @property
-    def item(self) -> "Schema":
+    def item(self) -> Schema:
         """The schema of a list's items."""
         return self._resolved(self.body.get("items"))
 
-    def member(self, name: str) -> "Schema | None":
+    def member(self, name: str) -> Schema | None:
         """Return the schema of an object's field or a map's value, or None if the name is not allowed."""
         declared = self.body.get("properties") or {}
         other = self.body.get("additionalProperties")
@@ -66,7 +66,7 @@ class Schema:
         """Return whether a value has this schema's JSON type. Null stands for an absent value."""
         return value is None or self.type not in _PYTHON_TYPES or type(value) in _PYTHON_TYPES[self.type]
 
-    def _resolved(self, body: Any) -> "Schema":
+    def _resolved(self, body: Any) -> Schema:
         body = body if isinstance(body, dict) else {}
         reference = body.get("$ref") or (body.get("allOf") or [{}])[0].get("$ref") or ""
         name = reference.rpartition("/")[2]

@@ -81,6 +81,6 @@ def _message(program: Program | None, scope: Mapping[str, Any], budget: Budget) 
         return ""
     try:
         text = program.run(scope, budget)
-    except (EvaluationError, BudgetError):
+    except EvaluationError, BudgetError:
         return ""
     return text.strip() if isinstance(text, str) else ""

@@ -89,7 +89,7 @@ class ValidatingAdmissionPolicies:
             else:
                 yield from self._compile(policy, request.reader).violations({**inputs, "params": parameters})
 
-    def _compile(self, policy: Part, reader: ObjectReader) -> "CompiledPolicy":
+    def _compile(self, policy: Part, reader: ObjectReader) -> CompiledPolicy:
         from windlass_api.policies.enforcement.compiled_policy import CompiledPolicy  # noqa: PLC0415 - see above
 
         name = policy["metadata"]["name"]

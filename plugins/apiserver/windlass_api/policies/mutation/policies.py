@@ -5,7 +5,7 @@ Each step computes a new object and has no other effect, because a costly step s
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from windlass.admission.chain import SecondPass
 from windlass.aio.fairness import offload_if_costly, preload
@@ -23,7 +23,6 @@ from windlass_api.policies.enforcement.violation import Violation
 if TYPE_CHECKING:  # the expression language is imported when there is a policy
     from windlass_api.policies.mutation.compiled_policy import CompiledMutations, Outcome
 
-T = TypeVar("T")
 Part = Mapping[str, Any]
 POLICIES = MUTATINGADMISSIONPOLICIES.qualified
 BINDINGS = MUTATINGADMISSIONPOLICYBINDINGS.qualified
@@ -94,10 +93,10 @@ class MutatingAdmissionPolicies:
             request.obj = await converted_back(outcome.obj, shown, request)
         return outcome.obj is not None
 
-    def _evaluate(self, invocation: _Invocation, shown: AdmissionRequest) -> "Outcome":
+    def _evaluate(self, invocation: _Invocation, shown: AdmissionRequest) -> Outcome:
         return self._compile(invocation.policy, shown.reader).run(shown, invocation.parameters)
 
-    def _compile(self, policy: Part, reader: ObjectReader) -> "CompiledMutations":
+    def _compile(self, policy: Part, reader: ObjectReader) -> CompiledMutations:
         from windlass_api.policies.mutation.compiled_policy import CompiledMutations  # noqa: PLC0415 - see above
 
         name = policy["metadata"]["name"]
@@ -110,7 +109,7 @@ class MutatingAdmissionPolicies:
         return known[1]
 
 
-async def _step(function: Callable[[], T]) -> T:
+async def _step[T](function: Callable[[], T]) -> T:
     return await with_conversions(lambda: offload_if_costly(function))
 
 

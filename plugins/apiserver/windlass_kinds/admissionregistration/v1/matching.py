@@ -126,7 +126,7 @@ def validate_conditions(conditions: list[Mapping[str, Any]], path: str, names: I
         yield from environment_of(names).validate(condition["expression"], f"{place}.expression", "bool")
 
 
-def environment_of(names: Iterable[str]) -> "Environment":
+def environment_of(names: Iterable[str]) -> Environment:
     """Return the CEL environment with these variables."""
     import_off_loop("windlass_kinds.cel")
     from windlass_kinds.cel.admission import Environment  # noqa: PLC0415 - CEL is slow to import

@@ -136,7 +136,7 @@ def _validate_policy(spec: Obj) -> Iterator[FieldError]:
         yield required("spec.reinvocationPolicy")
 
 
-def _validate_mutation(mutation: Obj, path: str, environment: "Environment") -> Iterator[FieldError]:
+def _validate_mutation(mutation: Obj, path: str, environment: Environment) -> Iterator[FieldError]:
     chosen = mutation["patchType"]
     for patch_type, field in PATCH_FIELDS.items():
         patch = mutation.get(field)

@@ -210,7 +210,7 @@ def _validate_policy(spec: Obj, name: str) -> Iterator[FieldError]:
         )
 
 
-def validate_policy_inputs(spec: Obj, environment: "Environment") -> Iterator[FieldError]:
+def validate_policy_inputs(spec: Obj, environment: Environment) -> Iterator[FieldError]:
     """Check what any policy matches, its parameters and its variables, which are declared in `environment`."""
     if spec.get("matchConstraints") is None:
         yield required("spec.matchConstraints")
@@ -234,7 +234,7 @@ def _validate_param_kind(kind: Obj, path: str) -> Iterator[FieldError]:
     yield from checks.dns1035_label((kind.get("kind") or "").lower(), f"{path}.kind")
 
 
-def _validate_validation(rule: Obj, path: str, environment: "Environment") -> Iterator[FieldError]:
+def _validate_validation(rule: Obj, path: str, environment: Environment) -> Iterator[FieldError]:
     yield from environment.validate(rule["expression"], f"{path}.expression", "bool")
     if rule.get("messageExpression"):
         yield from environment.validate(

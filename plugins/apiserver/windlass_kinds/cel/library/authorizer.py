@@ -35,7 +35,7 @@ Decide = Callable[[tuple[str, str] | None, Mapping[str, str]], Decision]
 class _Check:
     """An authorization check that has no verb yet."""
 
-    authorizer: "Authorizer"
+    authorizer: Authorizer
     attributes: Mapping[str, str]
 
 

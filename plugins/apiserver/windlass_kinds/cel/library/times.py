@@ -109,7 +109,7 @@ def _offset_seconds(zone: str, seconds: int) -> int:
         return (parse_int(hours) * 60 + parse_int(minutes) * (-1 if zone.startswith("-") else 1)) * 60
     try:
         known = ZoneInfo(zone or "UTC")
-    except (LookupError, ValueError, OSError):
+    except LookupError, ValueError, OSError:
         raise EvaluationError(f"unknown time zone {zone}") from None
     return int((_calendar(seconds)[1].astimezone(known).utcoffset() or timedelta()).total_seconds())
 

@@ -100,7 +100,7 @@ class SecretStrategy(Strategy):
 def _is_json(encoded: str) -> bool:
     try:
         return isinstance(json.loads(base64.b64decode(encoded)), dict | None)
-    except (binascii.Error, ValueError, RecursionError):
+    except binascii.Error, ValueError, RecursionError:
         return False
 
 

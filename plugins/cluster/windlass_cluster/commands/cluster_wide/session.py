@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TypeVar
 
 from windlass.cli.connection import Connection
 from windlass.cli.local import output
@@ -11,10 +10,8 @@ from windlass_cluster.rollouts.client import Rollouts
 from windlass_cluster.rollouts.model import Rollout, RolloutError
 from windlass_cluster.rollouts.progress import show_progress
 
-T = TypeVar("T")
 
-
-def call(connection: Connection, work: Callable[[Rollouts], Awaitable[T]]) -> T:
+def call[T](connection: Connection, work: Callable[[Rollouts], Awaitable[T]]) -> T:
     """Run a coroutine function with the cluster's rollouts. Raises RolloutError if the user lacks permission."""
     try:
         return connection.run(lambda client: work(Rollouts(client)))

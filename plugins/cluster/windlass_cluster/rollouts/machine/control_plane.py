@@ -9,7 +9,6 @@ import socket
 import time
 from collections.abc import Callable
 from contextlib import closing, suppress
-from typing import TypeVar
 from uuid import uuid4
 
 from prometheus_client.parser import text_string_to_metric_families
@@ -26,8 +25,6 @@ from windlass.plugin.node_workers import holder_pod_spec
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
 from windlass_cluster.rollouts.machine.step import Host
 from windlass_cluster.rollouts.model import RolloutError
-
-T = TypeVar("T")
 
 PROBE_SECONDS = 45.0
 POLL_SECONDS = 0.1
@@ -50,7 +47,7 @@ class SkippedError(Exception):
     """A probe cannot be carried out, although nothing is broken."""
 
 
-def poll(result: Callable[[], T | None], failure: str) -> T:
+def poll[T](result: Callable[[], T | None], failure: str) -> T:
     """Return the first true result. A failed request is repeated. Raises RolloutError after `PROBE_SECONDS`."""
     deadline = time.monotonic() + PROBE_SECONDS
     while True:

@@ -46,7 +46,7 @@ class Journal:
         return self.message if self.state is State.RETURNING else ""
 
     @classmethod
-    def load(cls, directory: RolloutDir) -> "Journal":
+    def load(cls, directory: RolloutDir) -> Journal:
         """Read the journal, or return an empty one."""
         with suppress(FileNotFoundError, ValueError):
             return wire.decode(cls, json.loads((directory.root / FILE).read_bytes()))

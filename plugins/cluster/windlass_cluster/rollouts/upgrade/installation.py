@@ -64,7 +64,7 @@ class Installation:
     site: Path
 
     @classmethod
-    def current(cls) -> "Installation":
+    def current(cls) -> Installation:
         """Return the environment of this process."""
         return cls(Path(sys.prefix), Path(sysconfig.get_path("purelib")))
 

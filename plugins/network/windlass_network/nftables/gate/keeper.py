@@ -38,7 +38,7 @@ class Gate:
         self._commit_error = ""
 
     @classmethod
-    def in_namespace(cls, namespace: str) -> "Gate":
+    def in_namespace(cls, namespace: str) -> Gate:
         """Return the gate of a network namespace; '' is the current one."""
         return cls(Nft(table=TABLE, namespace=namespace), FirewallWatch(namespace))
 

@@ -124,7 +124,7 @@ class LayerUnpacker:
             return
         try:
             child = os.open(name, OPEN_DIRECTORY, dir_fd=parent)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return
         try:
             self._hide_children(child, path)
@@ -232,7 +232,7 @@ class LayerUnpacker:
             os.unlink(name, dir_fd=parent)
         except FileNotFoundError:
             return
-        except (IsADirectoryError, PermissionError):
+        except IsADirectoryError, PermissionError:
             remove_tree(name, parent)
 
     def _create(self, entry: Entry, parent: int, name: str) -> None:

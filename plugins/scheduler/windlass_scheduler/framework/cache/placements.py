@@ -167,7 +167,7 @@ class Placements:
         return self._owners.column(owner_uid, size)
 
 
-def grown(array: "npt.NDArray[np.generic]", capacity: int) -> "npt.NDArray[np.generic]":
+def grown(array: npt.NDArray[np.generic], capacity: int) -> npt.NDArray[np.generic]:
     """Return a copy of an array whose last axis is padded with zeros to `capacity`."""
     bigger = np.zeros((*array.shape[:-1], capacity), dtype=array.dtype)
     bigger[..., : array.shape[-1]] = array

@@ -9,7 +9,6 @@ recount if that is cheaper.
 
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterator, Mapping
-from typing import TypeVar
 
 import numpy as np
 
@@ -20,7 +19,6 @@ from windlass.plugin.interfaces.cluster_view import Neighbour, Weigh
 from windlass_scheduler.framework.cache.labels import LabelColumns
 from windlass_scheduler.pod_selection import IndexedWeigh, term_selections
 
-Key = TypeVar("Key", bound=Hashable)
 CACHE_SIZE = 512
 """How many tallies are cached. An evicted one is recomputed on its next use."""
 DENSE_SIZE = 64
@@ -31,7 +29,7 @@ RECOUNT_STEPS = 8
 """The fixed cost of counting a tally again, in replayed changes."""
 
 
-def count_at(counts: dict[Key, dict[int, int]], key: Key, row: int, delta: int) -> None:
+def count_at[Key: Hashable](counts: dict[Key, dict[int, int]], key: Key, row: int, delta: int) -> None:
     """Add to a key's count on a row. A count of zero is removed."""
     rows = counts.setdefault(key, {})
     count = rows.get(row, 0) + delta

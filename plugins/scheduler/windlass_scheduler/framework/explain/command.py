@@ -28,7 +28,7 @@ def explain() -> None:
 @click.option("--all", "everything", is_flag=True, help=f"Show all nodes, not the first {DEFAULT_NODE_LIMIT}.")
 @plugin_options(PLUGIN)
 async def pod(
-    name: str, namespace: str, output: str, *, everything: bool, client: "Client", plugins: PluginManager
+    name: str, namespace: str, output: str, *, everything: bool, client: Client, plugins: PluginManager
 ) -> None:
     """Show the nodes that a pod fits, their scores, and why the other nodes are rejected.
 
@@ -43,7 +43,7 @@ async def pod(
         click.echo(line)
 
 
-async def _explain(key: tuple[str, str], client: "Client", plugins: PluginManager) -> "Explanation":
+async def _explain(key: tuple[str, str], client: Client, plugins: PluginManager) -> Explanation:
     # Imported late, so that `windlass --help` and other processes do not load NumPy and aiohttp.
     from windlass.clock import SystemClock  # noqa: PLC0415
     from windlass_scheduler.framework.explain.explanation import explain_pod  # noqa: PLC0415
@@ -53,7 +53,7 @@ async def _explain(key: tuple[str, str], client: "Client", plugins: PluginManage
     return await explain_pod(client, key, registrations=registrations, config=config, clock=SystemClock())
 
 
-def as_text(pod: str, explanation: "Explanation", limit: int | None) -> list[str]:
+def as_text(pod: str, explanation: Explanation, limit: int | None) -> list[str]:
     """Return the output lines: a summary and a table of nodes."""
     nodes = explanation.nodes[:limit]
     width = max((len(node.name) for node in nodes), default=0) + 3
@@ -65,11 +65,11 @@ def as_text(pod: str, explanation: "Explanation", limit: int | None) -> list[str
     return [*lines, f"... and {left} more nodes: --all shows them"] if left else lines
 
 
-def _score(node: "NodeResult") -> str:
+def _score(node: NodeResult) -> str:
     return "-" if node.reasons else f"{node.score:.1f}"
 
 
-def _why(node: "NodeResult") -> str:
+def _why(node: NodeResult) -> str:
     if node.reasons:
         return "; ".join(f"{plugin}: {reason}" for plugin, reason in node.reasons)
     scores: list[tuple[str, Any]] = sorted(node.scores.items(), key=lambda item: (-item[1], item[0]))

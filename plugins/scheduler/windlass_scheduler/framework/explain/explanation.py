@@ -63,7 +63,7 @@ class Explanation:
 
 
 async def explain_pod(
-    client: "Client",
+    client: Client,
     key: tuple[str, str],
     *,
     registrations: Sequence[SchedulerPluginRegistration],

@@ -20,12 +20,12 @@ class Inode:
     """`parent` is None for the root, and for what was deleted. `lookups` counts the kernel's references."""
 
     name: str = ""
-    parent: "Directory | None" = None
+    parent: Directory | None = None
     number: int = field(default_factory=lambda: next(_numbers))
     mtime_ns: int = field(default_factory=time.time_ns)
     lookups: int = 0
 
-    def ancestors(self) -> list["Directory"]:
+    def ancestors(self) -> list[Directory]:
         """Return the directories above it, nearest first."""
         found = []
         directory = self.parent
@@ -54,7 +54,7 @@ class Directory(Inode):
     - `has_ghosts_until`: it has the path of such a directory, so the same goes for the directories below it.
     """
 
-    children: dict[str, "Directory | File"] = field(default_factory=dict)
+    children: dict[str, Directory | File] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
     listing_began: float = 0.0
     listed_at: float = 0.0

@@ -198,7 +198,7 @@ def read(response: HTTPResponse, size: int | None = None) -> bytes:
 def _message(body: bytes) -> str:
     try:
         return str(json.loads(body)["error"])
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return body.decode(errors="replace").strip()
 
 

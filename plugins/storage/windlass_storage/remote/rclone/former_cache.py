@@ -95,7 +95,7 @@ class FormerCache:
                 relative = Path(parent, name).relative_to(top)
                 try:
                     details = json.loads((top / relative).read_bytes())
-                except (FileNotFoundError, ValueError):  # rclone is rewriting it, or a power failure has emptied it
+                except FileNotFoundError, ValueError:  # rclone is rewriting it, or a power failure has emptied it
                     details = {"Dirty": True}
                 if details["Dirty"]:
                     yield self._directory / "vfs" / relative, str(relative).partition(f"/{self._data}/")[2], details

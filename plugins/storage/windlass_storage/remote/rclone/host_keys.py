@@ -34,7 +34,7 @@ ALGORITHMS = {
 LOGIN_SECONDS = 20.0
 _ALIAS = "share"
 _ASKPASS = "#!/bin/sh\nprintf '%s\\n' \"$ASKPASS_ANSWER\"\n"
-_proven: dict[tuple[Address, str], list["Key"]] = {}
+_proven: dict[tuple[Address, str], list[Key]] = {}
 """By the address and the text of `known_hosts`, so that a process logs in only once."""
 
 

@@ -40,7 +40,7 @@ class RcloneService:
     node_name: str
     secret: frozenset[tuple[str, str]] = field(repr=False)
 
-    def with_saved_secret(self, staging: Staging) -> "RcloneService":
+    def with_saved_secret(self, staging: Staging) -> RcloneService:
         """Return the service with the credentials of a volume's mount."""
         return replace(self, secret=frozenset(self._daemon(staging).secret().items()))
 

@@ -133,7 +133,7 @@ class Layout:
         self._files.remove_tree(self._path(name, DATA))
         try:
             self._files.copy(source, self._path(name, DATA))
-        except (OSError, ShareError):
+        except OSError, ShareError:
             self.delete(name)  # no PersistentVolume would lead to the partial copy
             raise
 

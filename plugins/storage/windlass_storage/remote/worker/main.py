@@ -73,7 +73,7 @@ def stage(directory: str, nfs: list[str], identity: list[str], name: str, stagin
         kernel.mount(f"{directory}/.", staging, kernel.MS_BIND)  # the dot triggers an automounter
     try:
         on_share(staging, [], identity, "data_of", [name])
-    except (OSError, ShareError):
+    except OSError, ShareError:
         kernel.detach(staging)
         raise
 

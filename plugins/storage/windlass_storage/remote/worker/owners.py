@@ -10,9 +10,7 @@ import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TypeVar
 
-T = TypeVar("T")
 HANDLE = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 BLOCK_BYTES = 512
 NOBODY = 65534
@@ -37,7 +35,7 @@ def path_of(handle: int) -> str:
     return f"/proc/self/fd/{handle}"
 
 
-def _permitted(action: Callable[[], T], handle: int) -> T:
+def _permitted[T](action: Callable[[], T], handle: int) -> T:
     try:
         return action()
     except PermissionError:

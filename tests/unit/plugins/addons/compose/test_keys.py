@@ -156,7 +156,7 @@ def without(value, steps, path=""):
 def outcome(model, directory):
     try:
         return translate(model, local=LocalFiles(directory, {"VALUE": "secret"})).manifests
-    except (TranslationError, KeyError):  # the latter for a key that the loader requires
+    except TranslationError, KeyError:  # the latter for a key that the loader requires
         return None
 
 

@@ -83,7 +83,7 @@ def has_ended(pid):
     if sys.platform == "linux":  # small images have no ps
         try:
             return "State:\tZ" in Path(f"/proc/{pid}/status").read_text()
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return True
     state = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True, check=False).stdout
     return state.strip()[:1] in ("", "Z")

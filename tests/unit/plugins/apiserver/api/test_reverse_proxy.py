@@ -46,7 +46,7 @@ class Backend:
             async for chunk in request.content.iter_any():
                 self.received += chunk
                 self.got_some.set()
-        except (ConnectionError, aiohttp.ClientError):
+        except ConnectionError, aiohttp.ClientError:
             self.gone.set()
             raise
         if request.path == "/wait":

@@ -38,7 +38,7 @@ async def attach_all(client, informers):
                 await client.update(VOLUMEATTACHMENTS, {**found, "metadata": metadata})
             elif not found["status"]["attached"]:
                 await client.update(VOLUMEATTACHMENTS, {**found, "status": {"attached": True}}, subresource="status")
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             continue
 
 

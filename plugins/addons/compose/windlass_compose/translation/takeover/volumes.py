@@ -118,7 +118,7 @@ def _has_run_since(container: Container, time: str) -> bool:
     """Return whether the user has gone back to Compose after a `down`, which would have removed an older container."""
     try:
         return container.started is not None and container.started > datetime.fromisoformat(time)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
 
 

@@ -39,7 +39,7 @@ def parse_rule(rule: str) -> list[Match]:
         # With other quotes and operators, a rule is a Python expression. It is only parsed.
         tree = ast.parse(_TOKEN.sub(_as_python, rule).strip(), mode="eval")
         return list(dict.fromkeys(_matches(tree.body)))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         raise RouterError("write its `rule` with only Host, Path, PathPrefix, && and ||") from None
 
 

@@ -71,6 +71,6 @@ def _is_listening(path: str) -> bool:
         with socket.socket(socket.AF_UNIX) as probe, short_path(Path(path)) as address:
             probe.settimeout(CHECK_SECONDS)
             probe.connect(address)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True

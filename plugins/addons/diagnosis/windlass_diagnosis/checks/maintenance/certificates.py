@@ -65,7 +65,7 @@ async def examine_authority(namespace: Obj, cluster: ClusterReader) -> AsyncIter
 def _parsed(pem: bytes) -> list[x509.Certificate]:
     try:
         return x509.load_pem_x509_certificates(pem)
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         return []
 
 

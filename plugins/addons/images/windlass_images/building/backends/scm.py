@@ -48,6 +48,6 @@ def _git(directory: Path, *arguments: str) -> str:
         done = subprocess.run(  # noqa: S603 - no shell
             command, cwd=directory, capture_output=True, check=True, timeout=GIT_SECONDS
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return os.fsdecode(done.stdout).strip()

@@ -44,7 +44,7 @@ class Steps:
     In a preview, a step that no container runs is skipped. The image then differs from any that was deployed.
     """
 
-    containers: "Callable[[], Containers]"
+    containers: Callable[[], Containers]
     cache: Cache
     scratch: Path
     report: Report
@@ -103,7 +103,7 @@ class Steps:
             raise error
         self.report(f"warning: this preview lacks a step of the build: {error}")
 
-    async def _run_commands(self, commands: Sequence[str], project: "_Code") -> None:
+    async def _run_commands(self, commands: Sequence[str], project: _Code) -> None:
         step = Step("running the commands", [["/bin/sh", "-c", command] for command in commands], needs_root=False)
         key = project.key(step, project.members)
         entry = await self._still_valid(key, project)
@@ -114,7 +114,7 @@ class Steps:
             entry = self.cache.save(key, project.entry(outcome.layer, outcome.changed, inputs))
         project.add("commands", entry)
 
-    async def _collect_static_files(self, manage: str, project: "_Code") -> str:
+    async def _collect_static_files(self, manage: str, project: _Code) -> str:
         """Return why collectstatic fails, or ''. A failure is cached too, or every build would wait for it."""
         command = ["python", manage, "collectstatic", "--noinput"]
         step = Step("running collectstatic", [command], PLACEHOLDERS, needs_root=False)
@@ -133,14 +133,14 @@ class Steps:
             project.add("collectstatic", entry)
         return str(entry.facts.get("failure", ""))
 
-    async def _still_valid(self, key: object, project: "_Code") -> Entry | None:
+    async def _still_valid(self, key: object, project: _Code) -> Entry | None:
         entry = None if self.no_cache else self.cache.load(key)
         if entry is None:
             return None
         digests = await asyncio.to_thread(project.digests, entry.facts["inputs"])
         return entry if digests == entry.facts["inputs"] else None
 
-    async def _run_on_code(self, step: Step, project: "_Code") -> tuple[Outcome, dict[str, str]]:
+    async def _run_on_code(self, step: Step, project: _Code) -> tuple[Outcome, dict[str, str]]:
         """Return the outcome, and the digests of the files that it depends on."""
         digests = await asyncio.to_thread(project.digests, [NAMES, *project.members])  # before an edit can come between
         outcome = await self.run(step, project.stack)

@@ -52,7 +52,7 @@ def node_devices(node: ObjView) -> list[NodeDevice]:
     """Return the devices that a node's agent has published. A malformed annotation counts as none."""
     try:
         return [_read_device(entry) for entry in orjson.loads(annotations_of(node).get(DEVICES_ANNOTATION, "[]"))]
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         return []
 
 

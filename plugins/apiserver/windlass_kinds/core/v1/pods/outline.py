@@ -16,7 +16,7 @@ Finding = TypeVar("Finding")
 Check = Callable[[Mapping[str, Any], str], tuple[Finding, ...]]
 
 
-def cached_by_outline(check: Check[Finding]) -> Check[Finding]:
+def cached_by_outline[Finding](check: Check[Finding]) -> Check[Finding]:
     """Cache a pure check of a pod spec and its path. The check receives the outline, so it cannot read those texts."""
     cached = memoize_by_value(check)
 

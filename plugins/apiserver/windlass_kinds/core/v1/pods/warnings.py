@@ -19,8 +19,8 @@ class _Branch:
     """The table's entries below one field: the indexes of those that end here, and the child fields of the others."""
 
     lines: list[int] = field(default_factory=list)
-    fields: dict[str, "_Branch"] = field(default_factory=dict)
-    lists: dict[str, "_Branch"] = field(default_factory=dict)
+    fields: dict[str, _Branch] = field(default_factory=dict)
+    lists: dict[str, _Branch] = field(default_factory=dict)
 
 
 def _build_tree() -> _Branch:

@@ -173,5 +173,5 @@ def _only_renames_labels(new: Any, old: Any, field: str = "") -> bool:
     if isinstance(new, dict) and isinstance(old, dict):
         return new.keys() == old.keys() and all(_only_renames_labels(new[key], old[key], key) for key in new)
     if isinstance(new, list) and isinstance(old, list):
-        return len(new) == len(old) and all(map(_only_renames_labels, new, old))
+        return len(new) == len(old) and all(map(_only_renames_labels, new, old, strict=False))
     return bool(new == old or (field == "key" and new == STABLE_LABELS.get(old)))

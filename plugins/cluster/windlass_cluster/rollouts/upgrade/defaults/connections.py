@@ -77,7 +77,7 @@ def find(survey: Survey) -> Iterator[str]:
     yield from find_in([flow for flow in answered_flows() if flow.protocol in _PROTOCOLS], machine)
 
 
-def find_in(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
+def find_in(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
     """Like `find`, for flows that have had a reply. Pure."""
     direct = [flow for flow in flows if flow.target == flow.receiver]
     from_pods = [flow for flow in direct if _is_reported(flow.sender.address, machine)]
@@ -91,7 +91,7 @@ def _is_reported(address: str, machine: Machine) -> bool:
     return address in machine.pods and not is_accepted(machine.pods[address])
 
 
-def _to_host(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
+def _to_host(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
     clients: dict[str, dict[str, Obj]] = defaultdict(dict)
     for flow in flows:
         if denial := _denial(flow, machine, machine.bridge):
@@ -102,7 +102,7 @@ def _to_host(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
         yield f"{name_objects('pod', pods)}: {denial} To accept this instead, run {how_to_accept('pod', *pods)}"
 
 
-def _through_tunnel(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
+def _through_tunnel(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
     """Check other nodes' pods in an encrypted network. They arrive masqueraded, so none can be named."""
     if is_accepted(machine.system):
         return
@@ -116,7 +116,7 @@ def _through_tunnel(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
         yield f"pods of other nodes: {denial} To accept this instead, run {how_to_accept('namespace', machine.system)}"
 
 
-def _denial(flow: "Flow", machine: Machine, link: str) -> str:
+def _denial(flow: Flow, machine: Machine, link: str) -> str:
     """Describe the port of the host that a flow would lose, with the remedy. Return '' if it would lose none."""
     address, number = flow.target
     port = Port(_PROTOCOLS[flow.protocol], number)
@@ -138,7 +138,7 @@ def _range_of(address: str, machine: Machine) -> str:
     return next((member for member in machine.members if is_within(address, [member])), address)
 
 
-def _to_metadata(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
+def _to_metadata(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
     allowed = host_access.read_exceptions(machine.system).metadata_namespaces
     blocked = [flow for flow in flows if is_metadata_address(flow.target.address) and flow.target.port != 53]
     senders = {flow.sender.address for flow in blocked}
@@ -153,7 +153,7 @@ def _to_metadata(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
         )
 
 
-def _to_pods(flows: Sequence["Flow"], machine: Machine) -> Iterator[str]:
+def _to_pods(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
     if is_accepted(machine.system):
         return
     trusted = host_access.read_exceptions(machine.system).trusted_sources

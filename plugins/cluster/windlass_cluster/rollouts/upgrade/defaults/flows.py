@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from windlass_network.nftables.flows import Flow
 
 
-def answered_flows() -> "list[Flow]":
+def answered_flows() -> list[Flow]:
     """Return the flows that have had a reply, or none without the privileges to read them. Blocks."""
     if not can(Ability.NETWORK):
         return []

@@ -18,6 +18,8 @@ import click
 import marshmallow
 import pluggy
 
+from windlass.signatures import signature_of
+
 RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = [f"windlass.{name}" for name in ("plugin.interfaces", "plugin.hostfs", "testing.conformance", "objects")]
 PACKAGES += ["windlass_kinds.objects", "windlass_hostlib.hostnet"]
@@ -73,7 +75,7 @@ SHOWN_IMPORT = re.compile(
 
 def parameters(function):
     try:
-        signature = inspect.signature(function)
+        signature = signature_of(function)
     except TypeError, ValueError:
         return None
     found = []

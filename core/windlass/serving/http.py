@@ -206,7 +206,7 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         self._write_timer: asyncio.TimerHandle | None = None
         self._head_timer: asyncio.TimerHandle | None = self.loop.call_later(HEAD_SECONDS, self._too_slow)
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         """Parse data. The header timer starts only if the headers are incomplete, which is rare."""
         self._head_bytes += len(data)
         if self.link is not None:
@@ -241,8 +241,11 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         scope["raw_path"] = url.path
         scope["path"] = unquote(url.path.decode("ascii"))
         scope["query_string"] = url.query or b""
+        keep_alive = version != "1.0" and self.parser.should_keep_alive()
+        if self.parser.should_upgrade() and self._announces_body():
+            keep_alive = False  # httptools skips the body of any upgrade, so uvicorn would read it as the next request
         before = self.cycle
-        self.cycle = Exchange(self, keep_alive=version != "1.0" and self.parser.should_keep_alive())
+        self.cycle = Exchange(self, keep_alive=keep_alive)
         if before is None or before.response_complete:
             self._start_asgi_task(self.cycle, self.app)
         elif len(self.pipeline) >= MAX_PIPELINED:
@@ -250,6 +253,11 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         else:
             self.flow.pause_reading()
             self.pipeline.appendleft((self.cycle, self.app))
+
+    def _announces_body(self) -> bool:
+        headers = dict(self.headers)
+        has_length = bool(headers.get(b"content-length", b"").lstrip(b"0"))
+        return has_length or b"transfer-encoding" in headers or self.scope["method"] == "CONNECT"
 
     def _start_asgi_task(self, cycle: Any, app: Any) -> None:
         """Run a request in a task that unregisters itself. A done callback would cost an iteration of the loop."""

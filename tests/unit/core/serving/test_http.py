@@ -278,7 +278,7 @@ async def test_a_connection_that_waits_for_its_response_is_not_idle(elapse):
     await elapse(connection.timeout_keep_alive * 2)
     turns.release()
     await elapse(0)
-    assert (len(wire.writes), wire.closed) == (2, False)
+    assert [b"connection: close" in response for response in wire.writes] == [False, False]
 
 
 async def test_a_response_that_fails_half_way_closes_its_connection_without_a_last_chunk():
@@ -325,3 +325,27 @@ async def test_an_aborted_stream_is_truncated_and_logged_without_a_traceback(cap
     assert wire.writes[-1].endswith(b"part\r\n")
     assert "the backend stopped" in caplog.text
     assert "Traceback" not in caplog.text
+
+
+UNSUPPORTED_UPGRADE = b"POST / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n"
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        UNSUPPORTED_UPGRADE + b"Content-Length: %d\r\n\r\n" % len(GET),
+        UNSUPPORTED_UPGRADE + b"Transfer-Encoding: chunked\r\n\r\n",
+        b"CONNECT / HTTP/1.1\r\nHost: x\r\n\r\n",
+    ],
+    ids=["length", "chunked", "connect"],
+)
+async def test_the_body_of_an_unsupported_upgrade_is_not_served_as_a_request(head):
+    wire = await exchange(answering(b"hello"), head + GET)
+    (response,) = wire.writes
+    assert b"connection: close" in response
+
+
+@pytest.mark.parametrize("length", [b"", b"Content-Length: 0\r\n"])
+async def test_a_connection_outlasts_an_unsupported_upgrade_without_a_body(length):
+    wire = await exchange(answering(b"hello"), UNSUPPORTED_UPGRADE + length + b"\r\n" + GET, answers=2)
+    assert [b"connection: close" in response for response in wire.writes] == [False, False]

@@ -2,6 +2,7 @@
 
 import inspect
 import re
+from annotationlib import Format
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -124,7 +125,8 @@ def _accepts(function: Callable[..., Any], positional: Iterable[Any], named: Map
 
 def _format(function: Callable[..., Any]) -> str:
     """Return a function's `def` line, with unqualified type names."""
-    signature = re.sub(r"(\w+\.)+(?=[A-Z])|'", "", str(signature_of(function)))
+    written = inspect.signature(function, annotation_format=Format.STRING).format(quote_annotation_strings=False)
+    signature = re.sub(r"(\w+\.)+(?=[A-Z])|'", "", written)
     return f"{'async ' * inspect.iscoroutinefunction(function)}def {function.__name__}{signature}"
 
 

@@ -1,5 +1,6 @@
 """Call order, wrappers and plugin-declared hooks, including their failures."""
 
+from importlib import import_module
 from importlib.metadata import entry_points
 
 import pytest
@@ -189,3 +190,44 @@ def test_requirements_may_lead_back_to_the_same_hook(make_plugin, disabled, rout
     manager = load(make_plugin("chain", source), own=(), disabled=disabled)
     assert list(manager.drivers(hookspecs.register_routes)) == routes
     assert list(manager.drivers(hookspecs.register_middleware)) == middleware
+
+
+FOR_TYPE_CHECKERS = """
+    from typing import TYPE_CHECKING
+    if TYPE_CHECKING:
+        from decimal import Decimal
+        from pluggy import PluginManager
+        from windlass.plugin.contexts import AuthenticatorContext
+"""
+
+
+def test_annotations_may_name_types_that_only_type_checkers_import(make_plugin):
+    body = """
+    from windlass import hookspec
+    class Hooks:
+        @hookspec(firstresult=True)
+        def price_of(self, amount: Decimal) -> Decimal: ...
+    @hookimpl
+    def add_hooks(pluginmanager: PluginManager) -> None:
+        pluginmanager.add_hookspecs(Hooks)
+        Hooks.relay = pluginmanager.hook
+    @hookimpl
+    def price_of(amount: Decimal) -> Decimal:
+        return amount * 2
+    def build(context: AuthenticatorContext) -> Decimal: ...
+    @hookimpl
+    def register_authenticators() -> list[Decimal]:
+        return [DriverRegistration("typed", build)]
+    """
+    manager = load(make_plugin("typed", FOR_TYPE_CHECKERS + body))
+    assert "typed" in manager.drivers(hookspecs.register_authenticators)
+    assert import_module("plug_typed").Hooks.relay.price_of(amount=2) == 4
+
+
+def test_a_wrong_signature_is_shown_with_types_that_only_type_checkers_import(make_plugin):
+    body = """
+    @hookimpl
+    def on_startup(price: Decimal | None) -> list[Decimal]: ...
+    """
+    manager = load(make_plugin("typed", FOR_TYPE_CHECKERS + body))
+    assert "def on_startup(price: Decimal | None) -> list[Decimal]" in manager.records["typed"].reason

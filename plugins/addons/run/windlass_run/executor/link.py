@@ -10,10 +10,11 @@ import pickle
 import pkgutil
 import re
 import sys
+from annotationlib import Format, ForwardRef, get_annotations
 from collections.abc import Callable, Iterator
 from concurrent.futures import BrokenExecutor, Executor, Future
 from concurrent.futures.process import _RemoteTraceback
-from types import CodeType, SimpleNamespace
+from types import CodeType, FunctionType, SimpleNamespace
 from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped, unused-ignore]
@@ -26,7 +27,10 @@ from windlass_run.executor.worker import CALL, CHUNK_BYTES, DATA, ERROR, HEADER,
 
 HEARTBEATS_PER_GRACE = 20
 PYTHON = "{}.{}".format(*sys.version_info)
-REDUCERS = {CodeType: lambda code: (marshal.loads, (marshal.dumps(code),))}  # keeps file names for tracebacks
+REDUCERS: dict[type, Callable[[Any], Any]] = {
+    CodeType: lambda code: (marshal.loads, (marshal.dumps(code),)),  # keeps file names for tracebacks
+    ForwardRef: lambda name: (ForwardRef, (name.__forward_arg__,)),  # without all the globals that it refers to
+}
 FRAME_WITHOUT_SOURCE = re.compile(r'  File "([^<].*)", line (\d+), in .+\n(?!    )')  # only the client has its file
 # An object that unpickles as the globals of the receiver's `__main__`.
 MAIN_GLOBALS = SimpleNamespace(__reduce_ex__=lambda _: (pkgutil.resolve_name, ("__main__:__dict__",)))
@@ -63,6 +67,23 @@ def worker_source(heartbeat_file: str, grace_seconds: float, paths: list[str]) -
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     dispatch_table = cloudpickle.Pickler.dispatch_table.new_child(REDUCERS).new_child(caches.REDUCERS)
+
+    def reducer_override(self, obj: Any) -> Any:
+        """Also pickle a function whose annotations name something that only type checkers import."""
+        try:
+            return super().reducer_override(obj)
+        except NameError:  # cloudpickle evaluates them
+            if not isinstance(obj, FunctionType):
+                raise
+            return super().reducer_override(_with_text_annotations(obj))
+
+
+def _with_text_annotations(function: FunctionType) -> FunctionType:
+    copied = FunctionType(function.__code__, function.__globals__, closure=function.__closure__)
+    for name in ("__name__", "__qualname__", "__module__", "__doc__", "__defaults__", "__kwdefaults__", "__dict__"):
+        setattr(copied, name, getattr(function, name))
+    copied.__annotations__ = get_annotations(function, format=Format.STRING)
+    return copied
 
 
 def pack(function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dict[str, Any]) -> bytes:

@@ -444,3 +444,30 @@ with Executor(image="python") as executor:
 
 def test_dask_finds_the_number_of_workers_where_the_standard_executors_have_it(start):
     assert start(2)._max_workers == concurrent.futures.ThreadPoolExecutor(2)._max_workers
+
+
+def test_annotations_may_name_types_that_only_type_checkers_import(tmp_path):
+    script = """
+import dataclasses, functools, threading, typing
+if typing.TYPE_CHECKING:
+    from decimal import Decimal
+
+unpicklable = threading.Lock()
+
+@dataclasses.dataclass
+class Order:
+    price: Decimal
+    extras: list[Decimal]
+
+def total(order: Order, count: Decimal = 3, *, fee: Decimal | None = 1) -> Decimal:
+    return order.price + total(order, count - 1) if count else fee
+
+@functools.cache
+def double(price: Decimal) -> Order:
+    return Order(price * 2, [])
+
+with Executor(image="python") as executor:
+    print(executor.submit(total, Order(2, [])).result(), executor.submit(double, 2).result())
+"""
+    done = run_script(tmp_path, script)
+    assert (done.stdout, done.stderr) == ("7 Order(price=4, extras=[])\n", "")

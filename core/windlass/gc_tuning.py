@@ -29,7 +29,9 @@ YOUNG_IN_BLOCKS = 500_000
 """The first threshold inside `seldom_collecting`."""
 OLDER = (50, 100)
 """The second and third thresholds that go with both."""
-DAEMON_THRESHOLDS = (8000, 0, 2**31 - 1)
+IS_INCREMENTAL = sys.version_info < (3, 14, 5)
+"""Whether automatic collections and `gc.collect(1)` also mark old objects, which can take as long as a full one."""
+DAEMON_THRESHOLDS = (YOUNG_IN_BLOCKS if IS_INCREMENTAL else 8000, 0, 2**31 - 1)
 """Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
 YOUNG_INTERVAL_SECONDS = 0.03
 """For informers, which keep dozens of containers for each object."""
@@ -73,7 +75,7 @@ def calm_collector(young_interval_seconds: float = YOUNG_INTERVAL_SECONDS) -> No
 
     def collect_young(cpu_seconds: float) -> None:
         idle = time.thread_time() - cpu_seconds < IDLE_CPU_SECONDS
-        gc.collect(1)
+        gc.collect(0 if IS_INCREMENTAL else 1)
         interval = max(young_interval_seconds, IDLE_INTERVAL_SECONDS) if idle else young_interval_seconds
         loop.call_later(interval, collect_young, time.thread_time())
 

@@ -5,6 +5,7 @@ import hashlib
 import posixpath
 import shutil
 import tarfile
+import urllib.error
 import urllib.parse
 import urllib.request
 from base64 import b64encode
@@ -85,6 +86,8 @@ def fetch_archive(source: Mapping[str, Any], directory: Path) -> Path:
         ):
             shutil.copyfileobj(response, file)
     except (OSError, ValueError) as error:
+        if isinstance(error, urllib.error.HTTPError):
+            error.close()  # it holds the connection
         raise BuildError(f"cannot download {url.geturl()}: {error}") from error
     with path.open("rb") as written:
         digest = hashlib.file_digest(written, "sha256").hexdigest()

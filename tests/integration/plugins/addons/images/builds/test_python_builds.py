@@ -100,11 +100,23 @@ async def test_wheels_and_markers_are_for_the_image(build, tmp_path, architectur
 async def test_a_lock_file_decides_the_versions_until_it_is_out_of_date(build, project, lock):
     pyproject = PROJECT + '[dependency-groups]\ndev = ["plain"]\n'
     write_files(project, {"pyproject.toml": pyproject.format('"tool<2"')})
-    uv(project, *(["lock"] if lock == "uv.lock" else ["pip", "compile", "pyproject.toml", "-o", lock]))
+    compiling = ["pip", "compile", "pyproject.toml", "--python-version=3.12", "-o", lock]
+    uv(project, *(["lock"] if lock == "uv.lock" else compiling))
     assert (await build({"pyproject.toml": pyproject.format('"tool"')})).installed == {"tool-1"}
     for requirement, missing in (("tool>=2", "tool>=2"), ("tool[more]", "plain")):
         with pytest.raises(BuildError, match=f"{lock} is out of date: .* needs {missing}"):
             await build({"pyproject.toml": pyproject.format(f'"{requirement}"')})
+
+
+@pytest.mark.parametrize("is_locked", [False, True])
+async def test_a_project_may_exclude_the_python_that_windlass_runs_on(build, project, is_locked):
+    pyproject = PROJECT.format('"tool<2"')
+    write_files(project, {"pyproject.toml": pyproject})
+    older = {"pyproject.toml": pyproject.replace(">=3.11", ">=3.11,<3.13")}
+    if is_locked:
+        uv(project, "lock")
+        older["uv.lock"] = (project / "uv.lock").read_text().replace(">=3.11", ">=3.11, <3.13")
+    assert (await build(older)).installed == {"tool-1"}
 
 
 async def test_hashes_are_verified(build, wheels):

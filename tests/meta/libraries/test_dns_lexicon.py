@@ -6,9 +6,11 @@ pytestmark = pytest.mark.long
 
 
 def test_vendors_are_found_and_loaded_without_the_client():
-    from lexicon._private.discovery import find_providers, load_provider_module
+    from lexicon._private.discovery import find_missing_extras, find_providers, load_provider_module
 
-    assert find_providers()["cloudflare"] is True
+    assert "cloudflare" in find_providers()
+    assert find_missing_extras("cloudflare") == []
+    assert find_missing_extras("softlayer") != []
     assert callable(load_provider_module("cloudflare").Provider.configure_parser)
 
 

@@ -10,7 +10,7 @@ from argparse import ArgumentParser
 from typing import Any, NamedTuple
 
 import tldextract
-from lexicon._private.discovery import find_providers, load_provider_module
+from lexicon._private.discovery import find_missing_extras, find_providers, load_provider_module
 from lexicon.config import ConfigResolver, DictConfigSource
 
 TOO_MANY_REQUESTS = 429
@@ -36,7 +36,7 @@ def _build(request: dict[str, Any]) -> Any:
         provider_class = load_provider_module(vendor).Provider
     except ImportError:
         provider_class = None
-    if provider_class is None or not find_providers()[vendor]:
+    if provider_class is None or find_missing_extras(vendor):
         if vendor in find_providers():
             raise RequestError(f"{vendor} needs more libraries: install dns-lexicon[{vendor}] with the extension")
         raise RequestError(f"lexicon has no vendor {vendor}; it has {', '.join(find_providers())}")

@@ -2,9 +2,8 @@
 
 import json
 import tarfile
+from compression import zstd
 from dataclasses import dataclass, field
-
-import zstandard
 
 from tests.support.odd_layers import header, long_name, member, padded, pax, sparse
 from tests.support.registries import packed
@@ -50,7 +49,7 @@ IMAGES = {
     "data-after-the-end": Odd([FILE + bytes(1024) + member("t/ignored")]),
     "truncated": Odd([FILE[:514]]),
     "zero-bytes": Odd([b"", FILE, bytes(1024)]),
-    "zstd": Odd([FILE], pack=zstandard.compress),
+    "zstd": Odd([FILE], pack=zstd.compress),
     "uncompressed": Odd([b"", FILE], pack=bytes),
     "gzip-members": Odd([FILE], pack=lambda tar: packed(tar[:100]) + packed(tar[100:])),
     "repeated-layer": Odd([FILE, member("t/.wh.file"), FILE]),

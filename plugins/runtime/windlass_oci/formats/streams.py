@@ -114,20 +114,20 @@ class _Slice(io.RawIOBase):
 
 
 class _ZstdReader:
-    """A zstd stream read forward. The library is imported by the first archive that needs it."""
+    """A zstd stream read forward. The module is imported by the first archive that needs it."""
 
     def __init__(self, raw: io.BufferedReader) -> None:
-        import zstandard  # noqa: PLC0415 - a megabyte that most agents never need
+        from compression import zstd  # noqa: PLC0415 - a megabyte that most agents never need
 
-        self._error = zstandard.ZstdError
-        decompressor = zstandard.ZstdDecompressor(max_window_size=MAX_WINDOW_BYTES)
-        self._stream = decompressor.stream_reader(raw, read_across_frames=True)
+        self._error = zstd.ZstdError
+        window_log = MAX_WINDOW_BYTES.bit_length() - 1
+        self._stream = zstd.ZstdFile(raw, options={zstd.DecompressionParameter.window_log_max: window_log})
 
     def read(self, size: int) -> bytes:
         """Read a piece. Raises ArchiveError for damaged data."""
         try:
             return self._stream.read(size)
-        except self._error as error:
+        except (self._error, EOFError) as error:
             raise ArchiveError(f"a layer cannot be unpacked: {error}") from error
 
 

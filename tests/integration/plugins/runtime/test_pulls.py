@@ -4,10 +4,10 @@ import asyncio
 import json
 import os
 import threading
+from compression import zstd
 from dataclasses import replace
 
 import pytest
-import zstandard
 
 from tests.support.registries import BASIC, PASSWORD, USER, ImpatientClock, error, fake_registry, packed, sha256
 from tests.support.saved_images import Saved, docker_archive, entry, layer
@@ -93,7 +93,7 @@ def hold_back(registry, digest):
     return requested, released
 
 
-@pytest.mark.parametrize("pack", [packed, zstandard.compress, bytes], ids=["gzip", "zstd", "tar"])
+@pytest.mark.parametrize("pack", [packed, zstd.compress, bytes], ids=["gzip", "zstd", "tar"])
 async def test_an_image_is_pulled(driver, registry, state, pack):
     image = Saved([BASE, layer(), TOP, layer()], config={"User": "app"})
     digest, _ = registry.push(image, pack=pack)

@@ -6,9 +6,9 @@ import json
 import lzma
 import tarfile
 import zlib
+from compression import zstd
 
 import pytest
-import zstandard
 
 from tests.support.saved_images import Saved, docker_archive, entry, folder, layer, oci_archive
 from windlass_oci import archive
@@ -101,14 +101,14 @@ def test_documents_are_limited_together(path, rows, padding, message):
         images_of(path, saved_with(rows, json.dumps({"rootfs": {}, "padding": padding}).encode()))
 
 
-@pytest.mark.parametrize("pack", [gzip.compress, lzma.compress, zstandard.compress], ids=["gzip", "xz", "zstd"])
+@pytest.mark.parametrize("pack", [gzip.compress, lzma.compress, zstd.compress], ids=["gzip", "xz", "zstd"])
 def test_an_archive_that_is_packed_as_a_whole(path, pack):
     (image,) = images_of(path, pack(docker_archive(Saved([LAYER]))))
     assert image.names == ["app:1"]
     assert [entry.name for entry in path.parent.iterdir()] == ["image.tar"]
 
 
-@pytest.mark.parametrize("pack", [bytes, gzip.compress, zstandard.compress], ids=["plain", "gzip", "zstd"])
+@pytest.mark.parametrize("pack", [bytes, gzip.compress, zstd.compress], ids=["plain", "gzip", "zstd"])
 def test_a_layer_is_unpacked_and_hashed(path, pack):
     path.write_bytes(docker_archive(Saved([LAYER], pack=pack)))
     with ImageArchive.opened(path, limit=LIMIT) as opened:
@@ -209,8 +209,17 @@ def test_too_many_members(path, monkeypatch):
         images_of(path, layer(*(entry(f"f{n}") for n in range(20))))
 
 
-def test_damaged_zstd_is_an_archive_error(path):
-    path.write_bytes(docker_archive(Saved([LAYER], pack=lambda data: b"\x28\xb5\x2f\xfd" + data)))
+@pytest.mark.parametrize(
+    "pack",
+    [
+        lambda data: b"\x28\xb5\x2f\xfd" + data,
+        lambda data: zstd.compress(data)[:-1],
+        lambda data: zstd.compress(data) + b"not a frame",
+    ],
+    ids=["header", "truncated", "trailing data"],
+)
+def test_damaged_zstd_is_an_archive_error(path, pack):
+    path.write_bytes(docker_archive(Saved([LAYER], pack=pack)))
     with ImageArchive.opened(path, limit=LIMIT) as opened, pytest.raises(ArchiveError, match="cannot be unpacked"):
         opened.open_layer(opened.images()[0].layers[0]).drain()
 

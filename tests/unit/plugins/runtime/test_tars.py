@@ -5,9 +5,9 @@ import io
 import lzma
 import tarfile
 import tracemalloc
+from compression import zstd
 
 import pytest
-import zstandard
 
 from tests.support.odd_layers import EXTENTS, SPARSE_DATA, SPARSE_SIZE, header, long_name, member, padded, pax, sparse
 from windlass_oci.formats import tars
@@ -41,7 +41,7 @@ def entries(data):
         pytest.param(header("f", patch={345: b"14000000000\0"}), [b"f"], id="GNU access time"),
         pytest.param(header("d" * 99 + "/f", tar_format=tarfile.USTAR_FORMAT), [b"d" * 99 + b"/f"], id="prefix"),
         pytest.param(member("BZh9"), [b"BZh9"], id="name like bzip2"),
-        pytest.param(b"\x50\x2a\x4d\x18" + bytes(4) + zstandard.compress(FILE), [b"f"], id="skippable frame"),
+        pytest.param(b"\x50\x2a\x4d\x18" + bytes(4) + zstd.compress(FILE), [b"f"], id="skippable frame"),
         pytest.param(lzma.compress(FILE) + lzma.compress(FILE), [b"f", b"f"], id="two xz streams"),
     ],
 )

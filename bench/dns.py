@@ -152,7 +152,7 @@ async def measure(port, messages, at_once):
 
 def in_process(target, *arguments):
     ours, theirs = multiprocessing.Pipe()
-    process = multiprocessing.Process(target=run, args=(target, theirs, *arguments), daemon=True)
+    process = multiprocessing.get_context("fork").Process(target=run, args=(target, theirs, *arguments), daemon=True)
     process.start()
     return process, ours.recv()
 

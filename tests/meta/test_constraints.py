@@ -11,7 +11,7 @@ from tests.support.addons import ADDONS, NAMES, project_of
 from tests.support.repository import ROOT
 
 LINES = [line for line in (ROOT / "constraints.txt").read_text().splitlines() if not line.startswith("#")]
-PYTHONS = ["3.11", "3.12", "3.13", "3.14"]
+PYTHONS = ["3.14", "3.15"]
 PLATFORMS = [("linux", "x86_64"), ("linux", "aarch64"), ("darwin", "x86_64"), ("darwin", "arm64")]
 
 

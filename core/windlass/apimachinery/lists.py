@@ -1,3 +1,3 @@
-"""The type of a list response. `lists.pyi` declares its keys, because `ReadOnly` needs Python 3.13 at run time."""
+"""The type of a list response. `lists.pyi` declares its keys. At run time it is `dict`, like the types of objects."""
 
 ObjectList = dict

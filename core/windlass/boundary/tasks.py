@@ -46,8 +46,6 @@ def _create_task(
     on_escape = current()
     if on_escape is not None and asyncio.iscoroutine(coroutine):
         coroutine = _Contained(coroutine, on_escape)
-    if options.get("eager_start") is None:
-        options.pop("eager_start", None)  # uvloop passes it, and Python 3.11 does not know it
     return asyncio.Task(coroutine, loop=loop, **options)
 
 

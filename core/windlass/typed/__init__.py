@@ -7,10 +7,11 @@
 This module has every constant of `windlass.apis.resources`, and a read-only `TypedDict` for each of those kinds and for
 each of their parts. The types exist only in stubs: at run time, each of their names is `dict`. `ObjectList[Pod]` is the
 result of `Client.list`. `ObjectT` is the type variable for a function of any resource's objects. `ReadOnly` is that of
-`typing`, also before Python 3.13.
+`typing`.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+from typing import ReadOnly as ReadOnly
 
 from windlass.apimachinery.lists import ObjectList as ObjectList
 from windlass.apimachinery.types import Obj, ObjView
@@ -18,18 +19,9 @@ from windlass.apimachinery.types import ObjectT as ObjectT
 from windlass.typed.built_in import *  # noqa: F403 - several hundred generated names
 
 if TYPE_CHECKING:
-    from typing import ReadOnly as ReadOnly
-
     import marshmallow
 
     from windlass.apimachinery.scheme import KindDefinition
-else:
-
-    class ReadOnly:
-        """Marks a key of a `TypedDict` for type checkers. At run time, `ReadOnly[T]` is `T`."""
-
-        def __class_getitem__(cls, item: Any) -> Any:
-            return item
 
 
 def mutable_copy(obj: ObjView) -> Obj:

@@ -125,7 +125,7 @@ class RuntimeRouter:
         del self.extras[name]
 
     def _add_methods(self) -> None:
-        # Attributes instead of `__getattr__`, which `isinstance` ignores for a Protocol since Python 3.12.
+        # Attributes instead of `__getattr__`, which `isinstance` ignores for a Protocol.
         self._route(BY_SANDBOX, self._call_by_sandbox)
         self._route(BY_CONTAINER, self._call_by_container)
         self._route(STREAMS_BY_CONTAINER, self._stream_by_container)

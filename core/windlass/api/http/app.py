@@ -30,7 +30,7 @@ from windlass.serving.links import link_of
 Responder = Callable[..., Awaitable[None]]
 
 
-class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its arguments have defaults since Python 3.13
+class ApiApp(falcon.asgi.App[MediaRequest, falcon.asgi.Response]):
     """Serves HTTP requests, and WebSocket handshakes as GET requests, through the same middleware and routes."""
 
     def __init__(self, config: ApiConfig, middleware: Iterable[Any], turns: Turns) -> None:

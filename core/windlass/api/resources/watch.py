@@ -274,7 +274,6 @@ class Watch:
         """Send events until the deadline, an error, or cancellation."""
         self._handler.batching.active += 1
         try:
-            # Not a TaskGroup: in Python 3.11, a cancelled one leaves a reference cycle that holds the whole connection.
             await first(paced(self._pump, send), self._tick(send))
         finally:
             self._handler.batching.active -= 1

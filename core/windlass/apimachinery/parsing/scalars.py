@@ -102,6 +102,6 @@ class _Dumper(yaml.SafeDumper):
 
     def resolve(self, kind: Any, value: Any, implicit: Any) -> Any:
         """Return the tag that a scalar would get without quotes."""
-        tag = super().resolve(kind, value, implicit)  # type: ignore[no-untyped-call]
+        tag = super().resolve(kind, value, implicit)
         ambiguous = kind is yaml.ScalarNode and implicit[0] and tag == self.DEFAULT_SCALAR_TAG
         return "!ambiguous" if ambiguous and not isinstance(plain_value(value), str) else tag

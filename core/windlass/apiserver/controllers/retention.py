@@ -7,6 +7,7 @@ Event gets a full hour.
 
 from collections import deque
 from contextlib import suppress
+from itertools import batched
 
 from windlass.aio import each, every
 from windlass.clock import housekeeping
@@ -66,5 +67,5 @@ class Retention:
 
         events = self._backend.cache.kind_cache(kind).select()
         expired = [event async for event in each(events, 1) if event.revision <= revision]
-        for start in range(0, len(expired), DELETES_AT_ONCE):
-            await every(*map(delete, expired[start : start + DELETES_AT_ONCE]))
+        for some in batched(expired, DELETES_AT_ONCE, strict=False):
+            await every(*map(delete, some))

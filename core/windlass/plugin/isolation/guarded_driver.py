@@ -59,7 +59,7 @@ def guard_driver(
     def forwarding(name: str) -> property:
         return property(lambda proxy: read(proxy, name))
 
-    # From Python 3.12, a Protocol's `isinstance` does not call `__getattr__`.
+    # A Protocol's `isinstance` does not call `__getattr__`.
     members: dict[str, Any] = {name: forwarding(name) for name in dir(driver) if not name.startswith("_")}
     members["__getattr__"] = read
     members["__setattr__"] = lambda _proxy, name, value: setattr(driver, name, value)

@@ -8,7 +8,6 @@ cannot call a function.
 import io
 import pickle
 from collections.abc import Callable
-from enum import Enum
 from functools import cache
 from typing import Any
 
@@ -36,10 +35,6 @@ class _Pickler(pickle.Pickler):
             return self._export(obj), True
         kind: Any = type(obj)
         return None if _is_data(kind) else (self._export(obj), False)
-
-    def reducer_override(self, obj: Any) -> Any:
-        """Send members of enumerations by value: Python 3.11 would send a call of `getattr`."""
-        return (type(obj), (obj.value,)) if isinstance(obj, Enum) else NotImplemented
 
 
 class _Unpickler(pickle.Unpickler):

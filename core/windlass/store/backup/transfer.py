@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import aclosing, closing, suppress
 from functools import partial
-from itertools import islice
+from itertools import batched, islice
 from typing import IO
 
 import orjson
@@ -29,7 +29,6 @@ from windlass.store.interface import (
     Store,
     value_limit,
 )
-from windlass.store.sequences import batches
 
 PAGE = 500
 BACKUP_PAGE = 16
@@ -195,7 +194,7 @@ async def _clear(store: Store) -> None:
     more = True
     while more:
         page = await store.list("", limit=PAGE, after=after)
-        for some in batches([item for item in page.items if item.key != UNFINISHED], BATCH_SIZE):
+        for some in batched([item for item in page.items if item.key != UNFINISHED], BATCH_SIZE, strict=False):
             await every(*(_delete(store, item.key, item.revision) for item in some))
         more = page.more
         after = page.items[-1].key if page.items else after

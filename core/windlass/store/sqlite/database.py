@@ -6,7 +6,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
-from windlass.store import sequences
+from windlass.store import pages
 from windlass.store.interface import Change, ChangeType, Stored
 
 FORMAT_VERSION = 2
@@ -144,7 +144,7 @@ def read_page(connection: sqlite3.Connection, prefix: str, after: str, limit: in
         more = False
         with closing(connection.execute(beyond, parameters)) as rows:
             for row in rows:
-                more = bool(limit) and (len(items) >= limit or size_bytes >= sequences.PAGE_BYTES)
+                more = bool(limit) and (len(items) >= limit or size_bytes >= pages.PAGE_BYTES)
                 if more:
                     break
                 items.append(Stored(*row))

@@ -11,12 +11,12 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import batched
 
 import orjson
 
 from windlass.errors import GuardError, KeyExistsError, RevisionMismatchError, WindlassError
 from windlass.store.interface import Change, ChangeType, Guard
-from windlass.store.sequences import batches
 from windlass.store.sqlite.database import format_version, last_revision
 
 ROWS = 64
@@ -148,12 +148,12 @@ class Group:
         if gone:
             gone = _padded(gone)
             self._connection.execute(_rows("DELETE FROM objects WHERE key IN (", len(gone), 1, ")"), gone)
-        for some in batches(self._changes, ROWS):
+        for some in batched(self._changes, ROWS, strict=False):
             self._connection.execute(
                 _rows("INSERT INTO changes (type, key, value, revision, create_revision) VALUES ", len(some), 5),
                 [field for change in some for field in (str(change.type), *change[1:])],
             )
-        for some in batches([change for change in newest if change.type is ChangeType.PUT], ROWS):
+        for some in batched([change for change in newest if change.type is ChangeType.PUT], ROWS, strict=False):
             self._connection.execute(
                 _rows("INSERT INTO objects (key, value, revision, create_revision) VALUES ", len(some), 4, UPSERT),
                 [field for change in some for field in change[1:]],

@@ -9,7 +9,7 @@ from kazoo.protocol.serialization import GetChildren, GetData, Sync
 from windlass.logs import get_logger
 from windlass.store.encryption import UndecryptableError
 from windlass.store.interface import Page, Stored
-from windlass.store.sequences import PAGE_BYTES
+from windlass.store.pages import PAGE_BYTES
 from windlass.store.zookeeper.changelog import ChangeLog
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.layout import SHARDS, MalformedZnodeError, Paths, decode_name, decode_object

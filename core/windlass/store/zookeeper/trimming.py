@@ -1,6 +1,7 @@
 """Trims the log: whole old segments, with the tombstones and large values that only they needed."""
 
 from collections.abc import Sequence
+from itertools import batched
 from typing import Any
 
 from kazoo.exceptions import BadVersionError, NoNodeError, NotEmptyError
@@ -8,7 +9,6 @@ from kazoo.protocol.serialization import Delete, Exists, GetChildren, GetData, S
 
 from windlass.logs import get_logger
 from windlass.store.interface import ChangeType
-from windlass.store.sequences import batches
 from windlass.store.zookeeper.changelog import SEALED, TRIMMED, ChangeLog, Place, entry_count
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.large_entries import LargeEntries
@@ -77,7 +77,7 @@ class Trimmer:
             _tolerate(marked)
         (children,) = await self._connection.replies([GetChildren(path, None)])
         if children.error is None:
-            for names in batches(sorted(children.value), BATCH):
+            for names in batched(sorted(children.value), BATCH, strict=False):
                 await self._drop_entries([f"{path}/{name}" for name in names])
         (deleted,) = await self._connection.replies([Delete(path, -1)])
         _tolerate(deleted)

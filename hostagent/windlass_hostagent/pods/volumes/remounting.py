@@ -21,8 +21,6 @@ MOVE_MOUNT_T_SYMLINKS = 0x10
 MOUNT_ATTR_RDONLY = 1
 MS_PRIVATE = 1 << 18
 MNT_DETACH = 2
-CLONE_FS = 0x200
-CLONE_NEWNS = 0x20000
 
 
 def remount(pid: int, target: str, source: Path, replaceable: tuple[Path, ...]) -> bool:
@@ -40,8 +38,8 @@ def remount(pid: int, target: str, source: Path, replaceable: tuple[Path, ...]) 
         tree = checked(libc.syscall(OPEN_TREE, AT_FDCWD, os.fsencode(source), flags), f"open_tree {source}")
         descriptors.callback(os.close, tree)
         entrance = descriptors.enter_context(namespace.open("rb"))
-        checked(libc.unshare(CLONE_FS), "unshare")
-        checked(libc.setns(entrance.fileno(), CLONE_NEWNS), "setns")
+        os.unshare(os.CLONE_FS)
+        os.setns(entrance, os.CLONE_NEWNS)
         mounted = Path(target).stat()
         if not (stat.S_ISDIR(mounted.st_mode) and stat.S_ISDIR(os.fstat(tree).st_mode)):
             return False  # the mount of a single file outlives its removal

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from itertools import batched
 from typing import Any
 
 from windlass import Clock, Obj
@@ -106,8 +107,8 @@ class ContainerWatchers:
         for container in containers if self._workers else ():
             by_pod[container.labels.get(LABEL_UID, ""), container.labels.get(LABEL_NAMESPACE, "")].append(container)
         pods = [PodContainers(*key, self._stage(key[0]), found) for key, found in by_pod.items()]
-        for start in range(0, len(pods), PODS_AT_ONCE):
-            await every(*map(self._before_removal, pods[start : start + PODS_AT_ONCE]))
+        for some in batched(pods, PODS_AT_ONCE, strict=False):
+            await every(*map(self._before_removal, some))
             on_progress()
 
     async def before_deletion(self, uid: str, namespace: str, containers: Sequence[ContainerStatus]) -> None:

@@ -1,7 +1,7 @@
 """Unpacks a run's output. A pod wrote the archive, so no name in it and no link on either side is trusted. Blocks.
 
 Every path is opened one directory at a time, without following links. `tarfile`'s own filters resolve paths before
-they use them, and Debian 12's Python has none.
+they use them.
 """
 
 import errno

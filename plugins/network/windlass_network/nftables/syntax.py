@@ -2,6 +2,7 @@
 
 import hashlib
 from collections.abc import Sequence
+from itertools import batched
 
 CHUNK = 4000
 """The maximum number of elements in one command."""
@@ -14,5 +15,5 @@ def short_name(text: str) -> str:
 
 def element_commands(verb: str, table: str, name: str, elements: Sequence[str]) -> list[str]:
     """Return the commands that add or delete elements of a set or map."""
-    chunks = (elements[start : start + CHUNK] for start in range(0, len(elements), CHUNK))
+    chunks = batched(elements, CHUNK, strict=False)
     return [f"{verb} element {table} {name} {{ {', '.join(chunk)} }}" for chunk in chunks]

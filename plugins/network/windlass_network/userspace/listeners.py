@@ -12,7 +12,7 @@ from windlass_network.userspace.tcp import TcpListener
 from windlass_network.userspace.udp import UdpListener
 
 IP_FREEBIND = 15
-"""The Linux option that lets a socket bind an address that the host does not have. Python 3.11 has no name for it."""
+"""The Linux option that lets a socket bind an address that the host does not have."""
 SOCKET_TYPES = {"tcp": socket.SOCK_STREAM, "udp": socket.SOCK_DGRAM}
 Wanted = Mapping[ServiceKey, Mapping[Place, Frontend]]
 

@@ -88,7 +88,7 @@ def start_time(pid: int) -> int:
 def receive(connection: socket.socket, size: int, max_descriptors: int) -> tuple[bytes, list[int]]:
     """Receive a message and its descriptors, which are marked close-on-exec.
 
-    `socket.recv_fds` drops its flags before Python 3.12, and with them the close-on-exec.
+    `socket.recv_fds` drops its flags, and with them the close-on-exec.
     """
     numbers = array.array("i")
     message, extra, _, _ = connection.recvmsg(

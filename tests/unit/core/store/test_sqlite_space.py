@@ -8,7 +8,7 @@ import orjson
 import pytest
 
 from windlass.errors import CompactedError, KeyExistsError, StoreFullError, StoreUnavailableError
-from windlass.store import memory, sequences
+from windlass.store import memory
 from windlass.store.encryption import Cipher
 from windlass.store.interface import Change
 from windlass.store.sqlite import SqliteStore, compaction, database, reserve, shrinking, writer
@@ -247,7 +247,7 @@ async def test_a_worker_that_has_missed_compacted_changes_does_not_skip_them(ope
 
 
 async def test_a_page_is_limited_in_bytes(opened, monkeypatch):
-    monkeypatch.setattr(sequences, "PAGE_BYTES", 200)
+    monkeypatch.setattr("windlass.store.pages.PAGE_BYTES", 200)
     store = await opened()
     for key in "abcd":
         await store.create(key, bytes(100))

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
+from itertools import batched
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote
@@ -229,8 +230,8 @@ class Repository:
 
     async def _forget(self, ids: set[str]) -> None:
         ordered = sorted(ids)
-        for start in range(0, len(ordered), FORGET_BATCH):
-            await self._run(Command(["forget", "--", *ordered[start : start + FORGET_BATCH]]))
+        for some in batched(ordered, FORGET_BATCH, strict=False):
+            await self._run(Command(["forget", "--", *some]))
 
     async def _run(self, command: Command) -> None:
         """Run a command. While the repository is locked, remove the stale locks and try again."""

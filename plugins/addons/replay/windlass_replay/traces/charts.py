@@ -1,7 +1,7 @@
 """Charts as inline SVG. The page's style sheet gives the class `sN` the colour and dashes of the Nth policy."""
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
 
@@ -64,7 +64,7 @@ def line_chart(title: str, x_label: str, policies: Mapping[str, Sequence[Curve]]
     x = _axis(from_x, last_x, 48, RIGHT, extends=False)
     y = _axis(lowest, max(values.max() for values in runs.values()), HEIGHT - AXIS_HEIGHT, TOP)
 
-    def points(values: Sequence[float]) -> list[str]:
+    def points(values: Iterable[float]) -> list[str]:
         return [f"{x(at):g},{y(value):g}" for at, value in zip(grid, values, strict=True)]
 
     parts = _x_axis(x, x_label, y.start)

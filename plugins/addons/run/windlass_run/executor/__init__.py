@@ -49,7 +49,7 @@ class Executor(concurrent.futures.Executor):
         if chunksize < 1:
             raise ValueError("chunksize must be at least 1")
         calls = zip(*iterables, strict=False)
-        chunks = iter(lambda: list(itertools.islice(calls, chunksize)), [])
+        chunks = itertools.batched(calls, chunksize, strict=False)
         # Each chunk of results is reversed, so that `pop` returns them in order.
         results = super().map(lambda chunk: [fn(*arguments) for arguments in chunk][::-1], chunks, **options)
         return (chunk.pop() for chunk in results for _ in range(len(chunk)))  # keeps no result that it has yielded

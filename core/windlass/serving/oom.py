@@ -6,7 +6,7 @@ below that takes CAP_SYS_RESOURCE, which root in a container lacks. So a server 
 and everything else is raised.
 
 Children inherit the value, and any plugin may start one. So a server raises all of its children, except those that it
-starts within `starting_daemon`, and those of `os.fork` and `os.posix_spawn`, which are its workers and nginx.
+starts within `starting_daemon`, and those of `os.fork` and `spawn_in_session`, which are its workers and nginx.
 """
 
 from collections.abc import Iterator

@@ -18,6 +18,7 @@ from windlass.aio import first
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.descriptors import P_PIDFD, pidfd_open
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
+from windlass.plugin.hostfs.sessions import spawn_in_session
 
 LOADED = "loaded"
 """The file with the revision of the configuration that nginx serves."""
@@ -166,12 +167,8 @@ class NginxProcess:
 
     def _spawn(self) -> int:
         # Not asyncio's subprocess, which kills its child when the loop is closed.
-        return os.posix_spawn(
-            "/bin/sh",
-            ["sh", "-c", 'cd "$0" && exec "$@" </dev/null', str(self._directory), *self._command],
-            os.environ,
-            setsid=True,
-        )
+        command = ["/bin/sh", "-c", 'cd "$0" && exec "$@" </dev/null', str(self._directory), *self._command]
+        return spawn_in_session(command, os.environ, {})
 
     async def _new_worker(self, known: set[int]) -> None:
         while not any(member.title.startswith(WORKER_TITLE) and member.pid not in known for member in self._members()):

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
+from windlass.plugin.hostfs.sessions import spawn_in_session
 
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
 DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
@@ -134,22 +135,10 @@ def spawn(command: Sequence[str], environment: Mapping[str, str], log_path: Path
     Returns its pid. Raises OSError.
     """
     descriptor = os.open(log_path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
-    with os.fdopen(descriptor, "ab") as log, _default_umask():
+    with os.fdopen(descriptor, "ab") as log, Path(os.devnull).open("rb") as nothing, _default_umask():
         # Not subprocess, whose objects expect to be waited for: these children can outlive their parent.
-        return os.posix_spawnp(
-            command[0],
-            list(command),
-            environment,
-            file_actions=[
-                (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),
-                (os.POSIX_SPAWN_DUP2, log.fileno(), 1),
-                (os.POSIX_SPAWN_DUP2, log.fileno(), 2),
-                *((os.POSIX_SPAWN_CLOSE, number) for number in _inherited_descriptors()),
-            ],
-            setsid=True,
-            setsigmask=(),
-            setsigdef=signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP},
-        )
+        streams = {0: nothing.fileno(), 1: log.fileno(), 2: log.fileno()}
+        return spawn_in_session(command, environment, streams, _inherited_descriptors())
 
 
 def is_server(command: Sequence[str]) -> bool:

@@ -1,13 +1,15 @@
 """A site without internet: machines on one switch with no route out, each with a real sshd and no Windlass.
 
 A machine has its own network, PID, mount and UTS namespaces, and its own /opt, /usr/local, /var/lib, /run and systemd units.
-All else is this computer's, including the test's temporary directory.
+All else is this computer's, including the test's temporary directory and the tests' Python.
 """
 
 import os
 import shlex
 import signal
 import subprocess
+import sys
+import sysconfig
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -17,6 +19,9 @@ from tests.support.waiting import wait_until
 SUBNET = "192.0.2"
 PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 OWN_FOLDERS = ("/opt", "/usr/local", "/var/lib", "/var/log", "/etc/systemd/system")
+PYTHON_HOME = Path(sys.base_prefix).resolve()
+PYTHON_MOUNT = Path("/opt/python") if Path("/usr/local") == PYTHON_HOME else PYTHON_HOME
+"""Where a machine has the tests' Python. It must not share all of /usr/local, because Windlass installs there."""
 SSHD = "/usr/sbin/sshd -D -f {root}/sshd_config -E {root}/sshd.log"
 UNITS = {
     "site.target": "[Unit]\nWants=sshd.service multi-user.target\n",
@@ -42,6 +47,7 @@ class Machine:
         self._unshare = None
         for folder in OWN_FOLDERS:
             self.path(folder).mkdir(parents=True)
+        self._link_python()
         (self.root / "machine-id").write_text(os.urandom(16).hex() + "\n")
         (self.root / "hostname").write_text(f"{self.name}\n")
         self.host_key = generate_key(self.root / "host_key")
@@ -54,6 +60,11 @@ class Machine:
     def path(self, name):
         """Return where this computer has a file of one of the machine's own folders."""
         return self.root / "disk" / name.lstrip("/")
+
+    def _link_python(self):
+        link = self.path(f"/usr/local/bin/python{sysconfig.get_python_version()}")
+        link.parent.mkdir()
+        link.symlink_to(PYTHON_MOUNT / "bin" / link.name)
 
     @property
     def enter(self):
@@ -106,7 +117,10 @@ class Machine:
         return f"{self.root}/cgroups/{self._namespace}"
 
     def _boot_script(self):
-        lines = [f"mount --bind {self.path(folder)} {folder}" for folder in OWN_FOLDERS if Path(folder).exists()]
+        lines = []
+        if any(PYTHON_MOUNT.is_relative_to(folder) for folder in OWN_FOLDERS):
+            lines.append(f"mount -o bind,ro,X-mount.mkdir {PYTHON_HOME} {self.path(str(PYTHON_MOUNT))}")
+        lines += [f"mount --rbind {self.path(folder)} {folder}" for folder in OWN_FOLDERS if Path(folder).exists()]
         lines += ["mount -t tmpfs -o mode=755 run /run", "mkdir /run/sshd", f"hostname {self.name}"]
         for name in ("machine-id", "hostname"):
             lines.append(f"[ ! -e /etc/{name} ] || mount --bind {self.root}/{name} /etc/{name}")

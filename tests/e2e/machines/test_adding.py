@@ -1,7 +1,6 @@
 """`windlass machines add`, with a real sshd and a real systemd on each machine. The nodes are hollow."""
 
 import os
-import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,7 +19,7 @@ ADD = "windlass machines add -F ssh_config --runtime hollow"
 def pair(tmp_path_factory):
     with offline_site(tmp_path_factory.mktemp("site")) as site:
         first, second = site.add(systemd=True), site.add(systemd=True)
-        first.run(f"{os.path.realpath(sys.executable)} {checkout_bundle(site.root)} install")
+        first.run(f"python3 {checkout_bundle(site.root)} install")
         replacements = {"windlass machines add": ADD, "runtime process": "runtime hollow"}
         machines = [Machine(first.name, Path(DATA_DIR), first.enter, "--runtime hollow")]
         OperatorsShell(dict(os.environ), site.root, replacements, machines=machines).follow_example(
@@ -56,7 +55,7 @@ def test_failing_machines_are_not_changed_and_the_others_are_added_again(pair):
     assert f"not added: {unknown.address}, {without_systemd.address};" in done.stderr
     assert "installing Windlass" not in done.stderr
     assert "Accepted" not in (unknown.root / "sshd.log").read_text()
-    assert list(without_systemd.path("/opt").iterdir()) == []
+    assert not without_systemd.path("/opt/windlass").exists()
     assert pair.second.run("systemctl is-active windlass").stdout == "active\n"
 
 

@@ -39,10 +39,8 @@ def site(tmp_path_factory, outside):
         machines = [site.add() for _ in range(3)]
         shutil.copytree(ROOT / "examples/plugins/cost-aware", site.root / "examples/plugins/cost-aware")
         (site.root / "web.tar").write_bytes(docker_archive(Saved([busybox_layer()], [IMAGE], {"Cmd": ["sh"]})))
-        python = machines[0].run("python3 -c 'import sys; print(*sys.version_info[:2], sep=\".\")'").stdout.strip()
         replacements = {
             "$ windlass bundle": f"$ windlass bundle {release_wheel(site.root, __version__)}",
-            " 3.11": f" {python}",
             "windlass machines add root": "windlass machines add -F ssh_config --no-service root",
             # test_adding.py has machines with systemd, which cannot run containers.
             "$ windlass service install\n/etc/systemd/system/windlass.service is enabled and running\n": "",
@@ -53,7 +51,7 @@ def site(tmp_path_factory, outside):
         ]
         shell = OperatorsShell(dict(os.environ), site.root, replacements, (r"\d+ MB, SHA-256 \S+",), machines=places)
         print(shell.follow_example("operate/offline.md"))
-        yield SimpleNamespace(root=site.root, machines=machines, first=machines[0], shell=shell, python=python)
+        yield SimpleNamespace(root=site.root, machines=machines, first=machines[0], shell=shell)
 
 
 def pods(site):
@@ -76,7 +74,7 @@ def test_every_machine_has_the_plugin_and_the_image_and_an_upgrade_restarts_no_p
     before = containers(site)
     appended = {"windlass_hostagent/__init__.py": f"import {NEW_LIBRARY}"}
     wheel = release_wheel(site.root, "99.0", requires=[NEW_LIBRARY], appended=appended)
-    site.shell.run(f"{' '.join(outside)} windlass bundle {wheel} --python {site.python} -o next.bundle")
+    site.shell.run(f"{' '.join(outside)} windlass bundle {wheel} -o next.bundle")
 
     site.first.run("windlass upgrade next.bundle --settle-seconds 0")
 

@@ -1,8 +1,5 @@
 """`windlass machines add` for a machine that has a /32 address and a gateway, as some providers' machines do."""
 
-import os
-import sys
-
 import pytest
 
 from tests.support.bundles import checkout_bundle
@@ -23,7 +20,7 @@ def test_the_cluster_is_encrypted_before_the_machine_joins(tmp_path):
         shell("ip", "netns", "exec", site.name, *forwarding.split(), "net.ipv4.conf.switch.send_redirects=0")
         second.run(f"ip address flush dev eth0; ip address add {second.address}/32 dev eth0")
         second.run(f"ip route add default via {GATEWAY} dev eth0 onlink")
-        first.run(f"{os.path.realpath(sys.executable)} {checkout_bundle(site.root)} install")
+        first.run(f"python3 {checkout_bundle(site.root)} install")
         first.run(f"windlass up --runtime process --node-ip {first.address}")
 
         done = first.run(f"windlass machines add -F ssh_config --no-service --runtime process {second.address}")

@@ -43,7 +43,7 @@ def python_version(environment: Environment) -> str:
 
 
 def describe_platform(environment: Environment) -> str:
-    """Return a summary such as `Python 3.11 on x86_64 with glibc 2.36`."""
+    """Return a summary such as `Python 3.14 on x86_64 with glibc 2.36`."""
     markers = environment["markers"]
     summary = f"Python {markers['python_version']} on {markers['platform_machine']}"
     for platform in environment["platforms"]:

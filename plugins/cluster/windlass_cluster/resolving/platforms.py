@@ -9,7 +9,7 @@ from windlass.errors import ConfigError
 from windlass_cluster.resolving.environments import Environment
 
 MACHINES = {"amd64": "x86_64", "x86_64": "x86_64", "arm64": "aarch64", "aarch64": "aarch64"}
-OLDEST_PYTHON_MINOR = 11
+OLDEST_PYTHON_MINOR = 14
 OLDEST_GLIBC = "2.34"
 """That of RHEL 9, the oldest supported distribution."""
 LEGACY_TAGS = {17: "manylinux2014", 12: "manylinux2010", 5: "manylinux1"}
@@ -18,7 +18,7 @@ LEGACY_TAGS = {17: "manylinux2014", 12: "manylinux2010", 5: "manylinux1"}
 
 @dataclass(frozen=True, slots=True)
 class Platform:
-    """What decides which wheels a machine needs. `machine` is its `uname -m`, and `python` a version such as 3.11."""
+    """What decides which wheels a machine needs. `machine` is its `uname -m`, and `python` a version such as 3.14."""
 
     machine: str
     python: str
@@ -26,7 +26,7 @@ class Platform:
 
     @classmethod
     def parse(cls, architecture: str, python: str, glibc: str = OLDEST_GLIBC) -> Self:
-        """Return the platform for values such as `linux/arm64`, `3.11` and `2.34`. Raises ConfigError."""
+        """Return the platform for values such as `linux/arm64`, `3.14` and `2.34`. Raises ConfigError."""
         machine = MACHINES.get(architecture.removeprefix("linux/"))
         if machine is None:
             raise ConfigError(f"unsupported platform {architecture!r}; use linux/amd64 or linux/arm64")

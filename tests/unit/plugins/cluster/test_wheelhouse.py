@@ -17,18 +17,18 @@ from windlass_cluster.resolving.platforms import Platform, environment_of
 @pytest.mark.parametrize(
     ("architecture", "tag", "is_supported"),
     [
-        ("linux/amd64", "cp312-cp312-manylinux_2_34_x86_64", True),
+        ("linux/amd64", "cp314-cp314-manylinux_2_34_x86_64", True),
         ("linux/amd64", "cp39-abi3-manylinux1_x86_64", True),
-        ("linux/amd64", "cp312-cp312-manylinux_2_35_x86_64", False),
+        ("linux/amd64", "cp314-cp314-manylinux_2_35_x86_64", False),
         ("linux/amd64", "cp311-cp311-manylinux2014_x86_64", False),
-        ("linux/amd64", "cp312-cp312-musllinux_1_2_x86_64", False),
-        ("arm64", "cp312-cp312-manylinux2014_aarch64", True),
-        ("arm64", "cp312-cp312-manylinux2014_x86_64", False),
-        ("arm64", "cp312-cp312-macosx_11_0_arm64", False),
+        ("linux/amd64", "cp314-cp314-musllinux_1_2_x86_64", False),
+        ("arm64", "cp314-cp314-manylinux2014_aarch64", True),
+        ("arm64", "cp314-cp314-manylinux2014_x86_64", False),
+        ("arm64", "cp314-cp314-macosx_11_0_arm64", False),
     ],
 )
 def test_a_platform_takes_the_wheels_that_its_machines_can_run(architecture, tag, is_supported):
-    environment = environment_of(Platform.parse(architecture, "3.12.4"), {})
+    environment = environment_of(Platform.parse(architecture, "3.14.4"), {})
     assert supports(environment, f"library-1-{tag}.whl") == is_supported
 
 

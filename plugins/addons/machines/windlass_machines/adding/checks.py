@@ -12,8 +12,11 @@ from windlass_cluster.wheelhouse import OLDEST_GLIBC, Platform
 from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.embedded.installing import BIN_DIR, PREFIX, UNFINISHED
 
-PYTHONS = "/usr/bin/python3 /usr/bin/python3.1[1-9] python3 /usr/local/bin/python3.1[1-9]"
-"""The distribution's default comes first."""
+NEEDED_PYTHON = "3.14"
+"""The only version that Windlass supports and that all of its libraries have wheels for."""
+PYTHONS = f"/usr/bin/python3 /usr/bin/python3.1[1-9] /usr/local/bin/python3.1[1-9] python3 python{NEEDED_PYTHON}"
+"""Those on the PATH come last, because they may be in a home directory, where other users cannot run them."""
+INSTALL_PYTHON = f"UV_PYTHON_BIN_DIR=/usr/local/bin uv python install --install-dir /opt/python {NEEDED_PYTHON}"
 PROGRAMS = {"ip": "iproute2", "nft": "nftables"}
 MANAGERS = ("apt", "dnf", "zypper", "pacman")
 MAX_CLOCK_DIFFERENCE_SECONDS = 300
@@ -62,7 +65,7 @@ class Needs:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """What a machine has. `pythons` has each version's path, best first. `windlass` is that command's path, or ''."""
+    """What a machine has. `pythons` has each version's best path. `windlass` is that command's path, or ''."""
 
     system: str
     machine: str
@@ -78,14 +81,9 @@ class Facts:
     clock_difference_seconds: float
 
     @property
-    def platforms(self) -> list[Platform]:
-        """One for each version of Python that Windlass supports. Raises ConfigError for an unsupported machine."""
-        glibc = min(self.glibc, OLDEST_GLIBC)
-        return [Platform.parse(self.machine, version, glibc) for version in self.pythons if _is_supported(version)]
-
-
-def _is_supported(python: str) -> bool:
-    return int(python.partition(".")[2]) >= 11
+    def platform(self) -> Platform:
+        """The platform whose wheels it needs. Raises ConfigError for an unsupported machine."""
+        return Platform.parse(self.machine, NEEDED_PYTHON, min(self.glibc, OLDEST_GLIBC))
 
 
 def needs_sudo(session: Session) -> bool:
@@ -168,13 +166,27 @@ def _installation_problems(facts: Facts) -> Iterator[str]:
         yield "it lacks glibc, which the libraries of Windlass need; use a supported distribution"
         return
     try:
-        if not facts.platforms:
-            package = "python3.11" if facts.pythons else "python3"
-            yield f"it lacks Python 3.11 or later; {_install_hint(facts, package)}"
+        platform = facts.platform
     except ConfigError as error:
         yield str(error)
+        return
+    if platform.python not in facts.pythons:
+        yield _python_problem(facts)
     if facts.free_mib is not None and facts.free_mib < NEEDED_MIB:
         yield f"{PREFIX.parent} has {facts.free_mib} MiB free; Windlass needs {NEEDED_MIB}"
+
+
+def _python_problem(facts: Facts) -> str:
+    problem = f"it lacks Python {NEEDED_PYTHON}"
+    if facts.pythons:
+        problem += f", and has only {' and '.join(facts.pythons)}"
+    if any(_minor(version) > _minor(NEEDED_PYTHON) for version in facts.pythons):
+        problem += " (the library orjson has no wheels for a later version)"
+    return f"{problem}; install its distribution's python{NEEDED_PYTHON}, or run `{INSTALL_PYTHON}` there"
+
+
+def _minor(version: str) -> int:
+    return int(version.partition(".")[2])
 
 
 def _install_hint(facts: Facts, *packages: str) -> str:

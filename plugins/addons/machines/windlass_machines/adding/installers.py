@@ -1,7 +1,6 @@
 """Provide, for each kind of machine, a bundle that installs the release of this machine."""
 
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 
 import click
@@ -27,24 +26,24 @@ class Installers:
         self._bundle = _read_given(given) if given else _read_kept()
         self._written: dict[Platform, Path] = {}
 
-    def provide(self, platforms: Sequence[Platform]) -> tuple[Platform, Path]:
-        """Return one of a machine's platforms, and the installer for it. Raises MachineError."""
-        for platform in platforms:
-            target = self._target_for(platform)
-            if platform not in self._written and target:
-                self._written[platform] = self._cut(target, self._path_for(platform))
-            if platform in self._written:
-                return platform, self._written[platform]
-        preferred = platforms[0]
-        options = f"--platform {preferred.machine} --python {preferred.python} --glibc {preferred.glibc}"
+    def provide(self, platform: Platform) -> Path:
+        """Return the installer for a machine's platform. Raises MachineError."""
+        if platform not in self._written:
+            self._written[platform] = self._write(platform)
+        return self._written[platform]
+
+    def _write(self, platform: Platform) -> Path:
+        target = self._target_for(platform)
+        if target:
+            return self._cut(target, self._path_for(platform))
+        options = f"--platform {platform.machine} --python {platform.python} --glibc {platform.glibc}"
         advice = f"run `windlass bundle {options}` on a connected machine, and pass its file as --bundle"
         if self._is_given:
-            raise MachineError(f"the bundle is not for {preferred} with glibc {preferred.glibc}; {advice}")
+            raise MachineError(f"the bundle is not for {platform} with glibc {platform.glibc}; {advice}")
         try:
-            self._written[preferred] = _download(preferred, self._path_for(preferred))
+            return _download(platform, self._path_for(platform))
         except WindlassError as error:
             raise MachineError(f"{error}\n  Without a package index, {advice}") from None
-        return preferred, self._written[preferred]
 
     def _target_for(self, platform: Platform) -> Target | None:
         if self._bundle is None or self._bundle.manifest.find_glibc_problem(platform.glibc):

@@ -43,7 +43,7 @@ from windlass_machines.signals import sigterm_interrupts
     "pythons",
     multiple=True,
     metavar="VERSION",
-    help="The machines' version of Python, such as 3.13. Repeatable.  [default: this machine's]",
+    help="The machines' version of Python, such as 3.14. Repeatable.  [default: this machine's]",
 )
 @click.option("--glibc", default=OLDEST_GLIBC, show_default=True, help="The oldest C library of the machines.")
 @click.option("--plugin", "plugins", multiple=True, help="A name, wheel, sdist, folder or git URL. Repeatable.")

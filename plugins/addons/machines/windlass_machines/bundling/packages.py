@@ -26,10 +26,9 @@ OPTIONAL = {
 def package_list(platforms: Sequence[Platform]) -> str:
     """Return the text of a bundle's `packages.txt`. Without its comments, it has only names."""
     pythons = " or ".join(dict.fromkeys(platform.python for platform in platforms))
-    required = {"python3": f"version {pythons}", **REQUIRED}
     width = max(map(len, OPTIONAL))
-    lines = ["# The names are those of Debian. Every machine needs:"]
-    lines += [f"{names:<{width}}  # {purpose}" for names, purpose in required.items()]
+    lines = [f"# The names are those of Debian. Every machine needs Python {pythons}, and:"]
+    lines += [f"{names:<{width}}  # {purpose}" for names, purpose in REQUIRED.items()]
     lines += ["# Each of these is for one feature:"]
     lines += [f"{names:<{width}}  # {purpose}" for names, purpose in OPTIONAL.items()]
     return "\n".join(lines) + "\n"

@@ -1,7 +1,7 @@
 """The format of a bundle: a tar with the wheels and the images, followed by a ZIP with the program and the manifest.
 
 tar reads a file from its start and Python from its end, so `tar -tf` lists a bundle and `python3` runs it. One ZIP
-would not do, because Python before 3.13 cannot run one of more than 2 GiB.
+would not do, because the launcher also runs on Python before 3.13, which cannot start one of more than 2 GiB.
 """
 
 import hashlib

@@ -62,10 +62,13 @@ def _choose_target(manifest: Manifest) -> Target:
     machine = platform.machine()
     target = manifest.target_for(machine, PYTHON)
     if target is None:
-        raise BundleError(
-            f"this is Python {PYTHON} on {machine}, but the bundle is for {', '.join(map(str, manifest.targets))}; "
-            f"run it with such a Python, or write one with `--platform {machine} --python {PYTHON}`"
-        )
+        versions = " or ".join(one.python for one in manifest.targets if one.machine == machine)
+        if versions:
+            advice = f"install Python {versions}, and run the bundle with that"
+        else:
+            advice = f"write one with `--platform {machine}`"
+        targets = ", ".join(map(str, manifest.targets))
+        raise BundleError(f"this is Python {PYTHON} on {machine}, but the bundle is for {targets}; {advice}")
     library, version = platform.libc_ver()
     problem = manifest.find_glibc_problem(version if library == "glibc" else "")
     if problem:
@@ -118,7 +121,7 @@ def _replace(bundle: Bundle, prefix: Path, wheels: Sequence[Path]) -> None:
     """Install over another release. The environment's plugins stay."""
     site = prefix / SITE_PACKAGES
     if not site.is_dir():
-        raise BundleError(f"{prefix} is not for Python {PYTHON}; run the bundle with {prefix}/bin/python")
+        raise BundleError(f"{prefix} is not for Python {PYTHON}; to change its Python, see Upgrading in the manual")
     if (site / UPGRADE_SWITCH).exists():
         raise BundleError(f"`windlass upgrade` is changing {prefix}; wait for it, or run `windlass upgrade --cancel`")
     progress(f"Replacing the installation with Windlass {bundle.manifest.release}")

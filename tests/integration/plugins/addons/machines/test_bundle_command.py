@@ -13,7 +13,7 @@ from windlass_cluster import wheelhouse
 from windlass_machines.embedded.contents import Bundle
 from windlass_oci.content import ImageArchive
 
-BOTH = ["--platform=linux/amd64", "--platform=arm64", "--python=3.12"]
+BOTH = ["--platform=linux/amd64", "--platform=arm64", "--python=3.14"]
 
 
 @pytest.fixture
@@ -24,13 +24,13 @@ def bundle(tmp_path):
     write_wheel(index, "on-linux", "1")
     for version in ("1", "2"):
         for machine in ("x86_64", "aarch64"):
-            write_wheel(index, "compiled", version, tag=f"cp312-cp312-manylinux2014_{machine}")
+            write_wheel(index, "compiled", version, tag=f"cp314-cp314-manylinux2014_{machine}")
     source = placeholder_wheel(
         tmp_path,
         "1.0",
         "compiled",
         "on-linux; sys_platform == 'linux'",
-        "absent; python_version < '3.12'",
+        "absent; python_version < '3.14'",
         lock="compiled==1",
     )
 
@@ -54,8 +54,8 @@ def test_a_bundle_has_each_platforms_wheels_and_the_images(bundle, tmp_path):
         assert sorted(tar.getnames()) == [
             "images/1.tar",
             "packages.txt",
-            "wheels/compiled-1-cp312-cp312-manylinux2014_aarch64.whl",
-            "wheels/compiled-1-cp312-cp312-manylinux2014_x86_64.whl",
+            "wheels/compiled-1-cp314-cp314-manylinux2014_aarch64.whl",
+            "wheels/compiled-1-cp314-cp314-manylinux2014_x86_64.whl",
             "wheels/on_linux-1-py3-none-any.whl",
             "wheels/pip-99-py3-none-any.whl",
             "wheels/windlass-1.0-py3-none-any.whl",
@@ -66,7 +66,7 @@ def test_a_plugin_has_one_version_on_all_platforms_and_only_the_libraries_that_w
     index = tmp_path / "index"
     write_wheel(index, "extra", "1")
     for version, machine in (("1", "x86_64"), ("1", "aarch64"), ("2", "aarch64")):
-        tag = f"cp312-abi3-manylinux_2_28_{machine}"
+        tag = f"cp314-abi3-manylinux_2_28_{machine}"
         write_wheel(index, "mine", version, "compiled", 'extra; extra == "more"', tag=tag, plugin="")
 
     result = bundle(*BOTH, "--plugin=mine[more]")
@@ -86,7 +86,7 @@ def test_a_plugin_has_one_version_on_all_platforms_and_only_the_libraries_that_w
     ],
 )
 def test_a_plugin_that_the_site_could_not_install_is_rejected(bundle, tmp_path, requirements, source, error):
-    result = bundle("--python=3.12", "--plugin", write_wheel(tmp_path, "mine", "1", *requirements, plugin=source))
+    result = bundle("--python=3.14", "--plugin", write_wheel(tmp_path, "mine", "1", *requirements, plugin=source))
     assert result.exit_code == 1
     assert error in result.stderr
     assert list(tmp_path.glob("*site.bundle*")) == []
@@ -94,7 +94,7 @@ def test_a_plugin_that_the_site_could_not_install_is_rejected(bundle, tmp_path, 
 
 def test_plugins_that_a_cluster_cannot_store_are_rejected(bundle, tmp_path, monkeypatch):
     monkeypatch.setattr(wheelhouse, "MAX_STORED_BYTES", 100)
-    result = bundle("--python=3.12", "--plugin", write_wheel(tmp_path, "mine", "1", plugin=""))
+    result = bundle("--python=3.14", "--plugin", write_wheel(tmp_path, "mine", "1", plugin=""))
     assert "cluster stores at most" in result.stderr
 
 
@@ -102,7 +102,8 @@ def test_plugins_that_a_cluster_cannot_store_are_rejected(bundle, tmp_path, monk
     ("option", "error"),
     [
         ("--platform=windows/amd64", "use linux/amd64 or linux/arm64"),
-        ("--python=3.9", "use 3.11 or a later one"),
+        ("--python=3.13", "use 3.14 or a later one"),
+        ("--python=3.15", "no wheel of compiled was found for Python 3.15"),
         ("--image=missing.tar", "No such file"),
         ("--image=web@sha256:0", "found only by its tag"),
     ],
@@ -120,8 +121,8 @@ def test_an_image_is_pulled_by_its_name_and_must_have_the_platform(bundle, tmp_p
         monkeypatch.setenv("SSL_CERT_FILE", str(registry.ca_file))
         name = registry.push("web", "latest", image.image_config, [packed(tar) for tar in image.layers])
         untagged = name.removesuffix(":latest")
-        assert "cannot get" in bundle("--platform=amd64", "--python=3.12", "--image", untagged).stderr
-        result = bundle("--platform=arm64", "--python=3.12", "--image", untagged)
+        assert "cannot get" in bundle("--platform=amd64", "--python=3.14", "--image", untagged).stderr
+        result = bundle("--platform=arm64", "--python=3.14", "--image", untagged)
 
     assert result.exit_code == 0, result.output
     path = Bundle.read(tmp_path / "site.bundle").extract("images/1.tar", tmp_path)

@@ -135,14 +135,55 @@ def test_another_command_of_that_name_is_left_alone(machine, bundles):
 @pytest.mark.parametrize(
     ("platform", "advice"),
     [
-        (Platform(HERE.machine, "3.99"), f"--platform {HERE.machine} --python {HERE.python}`"),
+        (Platform(HERE.machine, "3.99"), "install Python 3.99, and run the bundle with that"),
+        (Platform("riscv64", HERE.python), f"write one with `--platform {HERE.machine}`"),
         (Platform(HERE.machine, HERE.python, "2.99"), "write one with `--glibc 2."),
     ],
 )
-def test_a_bundle_for_another_platform_names_the_options_for_this_one(machine, tmp_path, platform, advice):
+def test_a_bundle_for_another_platform_names_the_remedy(machine, tmp_path, platform, advice):
     bundle = write_bundle(tmp_path / "other.bundle", placeholder_wheel(tmp_path, "1"), "1", platforms=[platform])
     assert advice in machine.install(bundle).stderr
     assert not machine.prefix.exists()
+
+
+def run_as_version(minor, bundle, folder, *, in_environment=False):
+    """Run `BUNDLE show` on a Python that reports another version. `folder` is the PATH."""
+    program = f"""
+import collections, runpy, sys
+sys.version_info = collections.namedtuple("Version", "major minor")(3, {minor})
+sys.version = "3.{minor}.2"
+sys.prefix = {"'/environment'" if in_environment else "sys.base_prefix"}
+del sys.argv[0]
+runpy.run_path(sys.argv[0], run_name="__main__")
+"""
+    command = [*PYTHON, "-c", program, bundle, "show"]
+    return subprocess.run(command, env={"PATH": str(folder)}, capture_output=True, text=True, check=False)
+
+
+@pytest.fixture
+def future_bundle(tmp_path):
+    """A bundle for Python 3.99. The command `python3.99` in `tmp_path` reports that version, or else its arguments."""
+    python = tmp_path / "python3.99"
+    python.write_text('#!/bin/sh\nif [ "$1" = -c ]; then printf 3.99; else echo "python3.99 $*"; fi\n')
+    python.chmod(0o755)
+    platforms = [Platform(HERE.machine, "3.99")]
+    return write_bundle(tmp_path / "future.bundle", placeholder_wheel(tmp_path, "1"), "1", platforms=platforms)
+
+
+@pytest.mark.parametrize("minor", [11, 15])
+def test_another_python_starts_the_one_that_the_bundle_is_for(future_bundle, tmp_path, minor):
+    assert run_as_version(minor, future_bundle, tmp_path).stdout == f"python3.99 {future_bundle} show\n"
+
+
+def test_an_old_python_names_the_version_if_no_command_runs_it(future_bundle, tmp_path):
+    (tmp_path / "python3.99").write_text("#!/bin/sh\nexit 127\n")
+    done = run_as_version(11, future_bundle, tmp_path)
+    assert done.returncode == 1
+    assert "is Python 3.11.2, but this release needs Python 3.14" in done.stderr
+
+
+def test_the_python_of_an_environment_is_not_replaced(future_bundle, tmp_path):
+    assert "is Python 3.11.2" in run_as_version(11, future_bundle, tmp_path, in_environment=True).stderr
 
 
 def test_load_runs_the_three_commands_without_an_index(installed, bundles):

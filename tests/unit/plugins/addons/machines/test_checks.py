@@ -19,16 +19,16 @@ from windlass_machines.embedded.contents import Bundle
 NEEDS = Needs("0.6.0", "https://192.0.2.1:6443", "", service=True)
 PRINTED = ["system=Linux", "machine=aarch64", "glibc=glibc 2.36", "free=9000000", "time=1000"]
 PRINTED += ["connection=source=192.0.2.2", "has=systemd", "has=ip", "has=nft", "has=dnf"]
-PRINTED += ["python=3.9 /usr/bin/python3", "python=3.12 /usr/bin/python3.12", "python=3.12 /usr/local/bin/python3.12"]
+PRINTED += ["python=3.15 /usr/bin/python3", "python=3.14 /usr/bin/python3.14", "python=3.14 /usr/local/bin/python3.14"]
 FACTS = parse_facts(["Welcome!", *(f"windlass-fact {line}" for line in PRINTED)], now=1010)
-ARM = Platform("aarch64", "3.12")
+ARM = Platform("aarch64", "3.14")
 
 
 def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen():
     assert list(find_problems(FACTS, NEEDS)) == []
-    assert FACTS.platforms == [ARM]
+    assert FACTS.platform == ARM
     assert FACTS.source == "192.0.2.2"
-    assert FACTS.pythons["3.12"] == "/usr/bin/python3.12"
+    assert FACTS.pythons["3.14"] == "/usr/bin/python3.14"
 
 
 @pytest.mark.parametrize(
@@ -37,7 +37,9 @@ def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen
         ({"system": "Darwin"}, "it runs Darwin"),
         ({"machine": "armv7l"}, "unsupported platform 'armv7l'"),
         ({"glibc": ""}, "it lacks glibc"),
-        ({"pythons": {"3.9": "/usr/bin/python3"}}, "run `dnf install python3.11` there"),
+        ({"pythons": {}}, "it lacks Python 3.14; install its distribution's python3.14, or run `UV_"),
+        ({"pythons": {"3.11": "/usr/bin/python3"}}, "it lacks Python 3.14, and has only 3.11; install"),
+        ({"pythons": {"3.15": "/usr/bin/python3"}}, "has only 3.15 (the library orjson has no wheels for a later"),
         ({"has": {"systemd", "dnf"}}, "it lacks ip and nft; run `dnf install iproute nftables` there"),
         ({"has": {"systemd", "ip"}}, "install the equivalent of Debian's nftables"),
         ({"has": {"ip", "nft"}}, "pass --no-service"),
@@ -96,7 +98,7 @@ def test_bad_options_are_rejected(arguments, error):
 
 
 def bundle_of(path, release):
-    return write_bundle(path, placeholder_wheel(path.parent, "1"), release, platforms=[ARM, Platform("x86_64", "3.11")])
+    return write_bundle(path, placeholder_wheel(path.parent, "1"), release, platforms=[ARM, Platform("x86_64", "3.14")])
 
 
 @pytest.fixture
@@ -110,22 +112,21 @@ def without_index(monkeypatch, tmp_path):
 
 @pytest.mark.usefixtures("without_index")
 class TestInstallers:
-    def test_the_kept_bundle_provides_the_first_platform_that_it_has(self, tmp_path):
+    def test_the_kept_bundle_provides_an_installer_for_only_that_platform(self, tmp_path):
         bundle_of(tmp_path / "windlass.bundle", running_release())
-        platform, path = Installers(None, tmp_path).provide([Platform("aarch64", "3.13"), ARM])
-        assert platform == ARM
-        assert list(map(str, Bundle.read(path).manifest.targets)) == ["Python 3.12 on aarch64"]
+        path = Installers(None, tmp_path).provide(ARM)
+        assert list(map(str, Bundle.read(path).manifest.targets)) == ["Python 3.14 on aarch64"]
 
     def test_a_kept_bundle_of_another_release_is_not_installed(self, tmp_path):
         bundle_of(tmp_path / "windlass.bundle", "0.1.0")
-        with pytest.raises(MachineError, match=r"no index\n.*windlass bundle --platform aarch64 --python 3\.12"):
-            Installers(None, tmp_path).provide([ARM])
+        with pytest.raises(MachineError, match=r"no index\n.*windlass bundle --platform aarch64 --python 3\.14"):
+            Installers(None, tmp_path).provide(ARM)
 
     def test_a_given_bundle_must_have_this_release(self, tmp_path):
         with pytest.raises(WindlassError, match=r"has Windlass 0\.1\.0, but this machine has"):
             Installers(bundle_of(tmp_path / "old.bundle", "0.1.0"), tmp_path)
 
-    @pytest.mark.parametrize("platform", [Platform("aarch64", "3.13"), Platform("aarch64", "3.12", "2.28")])
+    @pytest.mark.parametrize("platform", [Platform("aarch64", "3.15"), Platform("aarch64", "3.14", "2.28")])
     def test_a_given_bundle_must_have_the_platform(self, tmp_path, platform):
         with pytest.raises(MachineError, match="the bundle is not for"):
-            Installers(bundle_of(tmp_path / "site.bundle", running_release()), tmp_path).provide([platform])
+            Installers(bundle_of(tmp_path / "site.bundle", running_release()), tmp_path).provide(platform)

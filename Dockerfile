@@ -1,17 +1,15 @@
 # A cluster of one node in a privileged container. See docs/start/laptops.md.
-# BASE is Debian 12 or later, for amd64 or arm64.
-ARG BASE=debian:13-slim
+# BASE is Debian 12 or later with `python3.14` on its PATH, for amd64 or arm64.
+ARG BASE=python:3.14-slim-trixie
 
 FROM $BASE AS system
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
-        busybox-static ca-certificates iproute2 libnginx-mod-http-lua libstdc++6 mount netbase nftables nginx python3 tini \
+        busybox-static ca-certificates iproute2 libnginx-mod-http-lua libstdc++6 mount netbase nftables nginx tini \
     && rm -rf /var/lib/apt/lists/*
 
 FROM system AS build
-RUN apt-get update \
-    && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends python3-venv \
-    && python3 -m venv /opt/windlass
+RUN python3.14 -m venv /opt/windlass
 COPY . /source
 # An isolated build would ignore the lock.
 RUN /opt/windlass/bin/pip install --no-cache-dir --constraint /source/constraints.txt setuptools \

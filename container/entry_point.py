@@ -18,6 +18,8 @@ from pathlib import Path
 from host_ports import forward_to_loopback, read_uplink
 from machine import DATA_DIR, READY, STATE_DIR, StartError, boot
 
+from windlass.plugin.hostfs.descriptors import pidfd_open
+
 NOTIFY_SOCKET = STATE_DIR / "notify"
 FIRST_OPTIONS = ("--node-name", "windlass", "--runtime", "process")
 """`up` remembers these. Volumes belong to a Node, so it must not take the host name, which each container changes."""
@@ -51,7 +53,7 @@ def run_cluster(command: Sequence[str]) -> int:
             signal.signal(number, lambda *_: None)
         notifications.bind(str(NOTIFY_SOCKET))
         up = subprocess.Popen(command, env={**os.environ, "NOTIFY_SOCKET": str(NOTIFY_SOCKET)})  # noqa: S603 - no shell
-        exited = os.pidfd_open(up.pid)
+        exited = pidfd_open(up.pid)
         while True:
             readable, _, _ = select.select([signals.fileno(), exited, notifications.fileno()], [], [])
             is_stopped = signals.fileno() in readable

@@ -47,6 +47,11 @@ def test_the_dockerfile_names_existing_scripts():
         assert (ROOT / path).read_text().startswith("#!/opt/windlass/bin/python\n")
 
 
+def test_the_image_has_the_projects_version_of_python():
+    versions = re.findall(r"python:?(3\.\d+)", (ROOT / "Dockerfile").read_text())
+    assert set(versions) == {(ROOT / ".python-version").read_text().strip()}
+
+
 def test_the_manual_publishes_ports_only_on_loopback():
     published = re.findall(r"-p (\S+:\d+)", text_of("start/laptops.md"))
     assert "127.0.0.1:6443:6443" in published

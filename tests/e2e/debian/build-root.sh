@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Unpack a Debian release into a directory, with what `make up` would install there, and buildx, Compose and curl.
+# Unpack a Debian release into a directory, with what `make up` would install there, and buildx, Compose and curl. It gets no Python.
 #   build-root.sh SUITE MIRROR DIRECTORY
 set -euo pipefail
 suite=$1
 mirror=$2
 root=$3
-packages=(base-files base-passwd bash dash coreutils grep sed tar util-linux mount libc-bin libstdc++6 curl python3
+packages=(base-files base-passwd bash dash coreutils grep sed tar util-linux mount libc-bin libstdc++6 curl
     busybox-static iproute2 nftables docker.io docker-cli docker-buildx docker-compose)
 # Only package scripts use these.
 unused='.*perl.*|dpkg|debconf|adduser|passwd|init-system-helpers'

@@ -7,9 +7,11 @@ files. The machine shares the kernel, the cgroups and the tests' private network
 import json
 import os
 import platform
+import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,7 +26,7 @@ from windlass_images.building.indexes import index_variables
 
 HERE = Path(__file__).parent
 SUITE = "trixie"
-PYTHON = "3.13"
+PYTHON = Path(sys._base_executable).resolve()
 CLONE = "root/windlass"
 SOURCES = (
     "core",
@@ -70,8 +72,21 @@ def unpack_debian(root, mirror, outside):
     subprocess.run([*outside, HERE / "build-root.sh", SUITE, mirror, root], env=REAL_ENVIRONMENT, check=True)
 
 
+def copy_python(root):
+    """Copy the tests' Python to the same path, with the libraries that Debian lacks. Debian's own is too old."""
+    library = Path(sysconfig.get_path("stdlib"))
+    unused = shutil.ignore_patterns("site-packages", "test", "config-*", "idlelib", "*.opt-?.pyc")
+    shutil.copytree(library, root / library.relative_to("/"), ignore=unused)
+    linked = subprocess.check_output(["ldd", PYTHON, *library.glob("lib-dynload/*.so")], text=True)
+    for name in {str(PYTHON), *re.findall(r"=> (/\S+)", linked)}:
+        copy = root / os.path.normpath(name).lstrip("/")
+        if not os.path.lexists(copy):
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(name, copy)
+
+
 def install_windlass(root, outside):
-    """Install the working tree for Debian's Python. uv runs out here, where the index's settings and CAs are."""
+    """Install the working tree for the copied Python. uv runs out here, where the index's settings and CAs are."""
     clone = root / CLONE
     clone.mkdir()
     for name in SOURCES:
@@ -79,12 +94,12 @@ def install_windlass(root, outside):
             shutil.copytree(ROOT / name, clone / name, ignore=shutil.ignore_patterns("__pycache__"))
         else:
             shutil.copy(ROOT / name, clone)
-    create = ["chroot", root, "python3", "-m", "venv", "--without-pip", f"/{CLONE}/.venv"]
+    create = ["chroot", root, PYTHON, "-m", "venv", "--without-pip", f"/{CLONE}/.venv"]
     subprocess.run(create, env=ENVIRONMENT, check=True)
     with patch.dict(os.environ, REAL_ENVIRONMENT, clear=True):
         variables = REAL_ENVIRONMENT | index_variables()
-    packages = clone / f".venv/lib/python{PYTHON}/site-packages"
-    options = [f"--python={sys.executable}", f"--python-version={PYTHON}", f"--target={packages}"]
+    packages = clone / f".venv/lib/python{sysconfig.get_python_version()}/site-packages"
+    options = [f"--python={sys.executable}", f"--target={packages}"]
     command = [*outside, find_uv_bin(), "pip", "install", "--quiet", *options, "--constraint=constraints.txt", clone]
     subprocess.run(command, env=variables, cwd=ROOT, check=True)
     script = clone / ".venv/bin/windlass"

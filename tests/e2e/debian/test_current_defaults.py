@@ -19,6 +19,7 @@ from tests.support.repository import ROOT
 from tests.support.runnable_python import runnable_base
 from tests.support.saved_images import Saved, entry, layer, oci_archive
 from windlass.testing.dockerd import busybox_layer
+from windlass_images.building.versions import DEFAULT_FIRST
 
 pytestmark = [pytest.mark.long, pytest.mark.apt, pytest.mark.busybox]
 README = (ROOT / "README.md").read_text()
@@ -45,6 +46,7 @@ def machine(tmp_path_factory, outside):
         unavailable("apt has no mirror of Debian: set DEBIAN_MIRROR, and install debian-archive-keyring")
     root = tmp_path_factory.mktemp("debian") / "root"
     debian.unpack_debian(root, mirror, outside)
+    debian.copy_python(root)
     debian.install_windlass(root, outside)
     cdi.write(
         root / "etc/cdi/nvidia.yaml", cdi.specification({"0": {"deviceNodes": [cdi.gpu_node(0, "/dev/nvidia0")]}})
@@ -52,7 +54,7 @@ def machine(tmp_path_factory, outside):
     with debian.booted(root) as machine:
         print(machine.run("windlass up; windlass hello; windlass doctor"))  # `make up`, with no registry in reach
         machine.write({"root/python.tar": runnable_base()})
-        machine.run(f"docker load --input ~/python.tar; docker tag app:1 python:{debian.PYTHON}-slim")
+        machine.run(f"docker load --input ~/python.tar; docker tag app:1 python:3.{DEFAULT_FIRST[0]}-slim")
         yield machine
     shutil.rmtree(root)
 
@@ -140,7 +142,7 @@ def test_containers_and_the_cluster_get_more_open_files_than_the_default(machine
     assert machine.run("docker run --rm --network none busybox:local sh -c 'ulimit -n'") == "1024\n"
     output = machine.run("windlass run --image busybox:local sh -c 'echo files=$(ulimit -n)'")
     assert int(re.search(r"files=(\d+)", output)[1]) >= wanted - 1
-    script = "for p in /proc/[0-9]*; do if [ $p/exe -ef /usr/bin/python3 ]; then cat $p/limits || true; fi; done"
+    script = "for p in /proc/[0-9]*; do if [ $p/exe -ef .venv/bin/python ]; then cat $p/limits || true; fi; done"
     assert min(map(int, re.findall(r"Max open files +(\d+)", machine.run(script)))) >= wanted
 
 

@@ -22,8 +22,8 @@ def test_uv_installs_the_command(tmp_path):
     }
     replacements = {
         "/opt/uv-tools": str(tmp_path / "tools"),
-        "/usr/local/bin": f"{tmp_path}/bin PATH={tmp_path}/bin:$PATH",
-        "/usr/bin/python3": sys._base_executable,
+        "--python /usr/local/bin/python3.14": f"--python {sys._base_executable}",
+        "=/usr/local/bin": f"={tmp_path}/bin PATH={tmp_path}/bin:$PATH",
         "constraints.txt": str(ROOT / "constraints.txt"),
         "--compile-bytecode .": str(windlass_wheel(tmp_path)),
         "$ windlass version": f"$ PYTHONPATH={sysconfig.get_path('purelib')} windlass version",

@@ -11,6 +11,7 @@ import inspect
 import json
 import pkgutil
 import re
+from annotationlib import Format, get_annotations
 from importlib import import_module, metadata
 from pathlib import Path
 
@@ -103,7 +104,7 @@ def describe(module, name):
     if not (is_ours and inspect.isclass(value)):
         return
     for base in reversed([one for one in value.__mro__ if one.__module__.startswith("windlass")]):
-        for member in (*inspect.get_annotations(base), *vars(base)):
+        for member in (*get_annotations(base, format=Format.STRING), *vars(base)):
             if not member.startswith(("_", "test_")):
                 method = vars(base).get(member)
                 method = getattr(method, "__func__", method)
@@ -119,6 +120,8 @@ def exported(module):
     names = []
     for node in ast.parse(inspect.getsource(module)).body:
         targets = getattr(node, "targets", [getattr(node, "target", node)])
+        if isinstance(node, ast.TypeAlias):
+            targets = [node.name]
         targets = [element for one in targets for element in getattr(one, "elts", [one])]  # `A, B = ...`
         names += [getattr(one, "id", None) or getattr(one, "name", "_") for one in targets]
     return [name for name in names if name[0] != "_" and name not in ("log", "logger") and len(name) > 1]

@@ -1,6 +1,7 @@
 """The reference pages match the code."""
 
 import re
+from annotationlib import Format, get_annotations
 from importlib import import_module
 from inspect import isclass
 from itertools import pairwise
@@ -32,7 +33,7 @@ def test_every_public_name_is_in_the_reference():
 def annotations_of(cls):
     """Return the annotations of a class's public fields, methods and properties, as text."""
     members = [getattr(member, "fget", member) for name, member in vars(cls).items() if not name.startswith("_")]
-    return " ".join(str(getattr(owner, "__annotations__", "")) for owner in (cls, *members))
+    return " ".join(str(get_annotations(owner, format=Format.STRING)) for owner in filter(callable, (cls, *members)))
 
 
 def types_named_by(classes, public):
@@ -61,7 +62,7 @@ def test_the_types_that_a_protocol_names_are_described_with_their_fields():
     missing = []
     for cls in wanted:
         entries = re.findall(rf"^class {cls.__name__}\b.*?^```", text, re.MULTILINE | re.DOTALL)
-        fields = [name for name in vars(cls).get("__annotations__", ()) if not name.startswith("_")]
+        fields = [name for name in get_annotations(cls, format=Format.STRING) if not name.startswith("_")]
         if not any(all(f"    {name}:" in entry for name in fields) for entry in entries):
             missing.append(f"{cls.__module__}.{cls.__name__}")
     assert sorted(missing) == []

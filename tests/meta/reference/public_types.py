@@ -27,6 +27,7 @@ DESCRIBED_WHOLE = ("windlass.plugin.apiserver",)
 SHOWN_BASES = {"windlass.kinds": ("windlass.apimachinery.schema", "ApiField")}
 """Base classes that are not public themselves, but whose arguments the public classes accept."""
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
+ASSIGNMENTS = (ast.Assign, ast.AnnAssign, ast.TypeAlias)
 SHOWN_SPECIAL_METHODS = ("__init__", "__call__", "__len__", "__iter__", "__contains__", "__getitem__")
 
 
@@ -53,6 +54,12 @@ def parse(module):
     return ast.parse(source), source.split("\n")
 
 
+def target_of(assignment):
+    if isinstance(assignment, ast.TypeAlias):
+        return assignment.name
+    return assignment.targets[0] if isinstance(assignment, ast.Assign) else assignment.target
+
+
 def definitions(parent):
     """Return the (node, docstring) of each name that a module or class defines. A string may follow an assignment."""
     found = {}
@@ -60,8 +67,8 @@ def definitions(parent):
         if isinstance(node, (*FUNCTIONS, ast.ClassDef)):
             if not any(getattr(one, "attr", "") == "setter" for one in node.decorator_list):
                 found[node.name] = node, ast.get_docstring(node)
-        elif isinstance(node, ast.Assign | ast.AnnAssign):
-            target = node.targets[0] if isinstance(node, ast.Assign) else node.target
+        elif isinstance(node, ASSIGNMENTS):
+            target = target_of(node)
             documented = isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)
             for one in getattr(target, "elts", [target]):
                 found[getattr(one, "id", "_")] = node, following.value.value if documented else None
@@ -185,7 +192,7 @@ def signature_parts(node):
         yield node.returns
         return
     if not isinstance(node, ast.ClassDef):
-        yield from [node.value] if isinstance(node, ast.Assign | ast.AnnAssign) else []
+        yield from [node.value] if isinstance(node, ASSIGNMENTS) else []
         return
     yield from node.bases
     for name, (member, _) in definitions(node).items():

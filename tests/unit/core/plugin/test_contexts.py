@@ -17,6 +17,7 @@ from windlass.plugin import hookspecs
 from windlass.plugin.building import CONTEXTS, context_for
 from windlass.plugin.introspection import REGISTERING_HOOKS
 from windlass.plugin.loading.manager import PluginManager
+from windlass.signatures import signature_of
 
 SECTION = {"state_dir": "mine", "colour": "red"}
 SERVICES = {"node_name": "n1", "state_dir": "/data"}
@@ -132,7 +133,7 @@ def test_a_typed_class_is_checked_before_it_is_built(make_plugin):
 
 
 @pytest.mark.parametrize(
-    "hook", [one for one in REGISTERING_HOOKS if "DriverRegistration" in str(one.__annotations__["return"])]
+    "hook", [one for one in REGISTERING_HOOKS if "DriverRegistration" in str(signature_of(one).return_annotation)]
 )
 def test_a_hook_names_the_context_that_it_passes(hook):
     assert f"`{CONTEXTS.get(hook.__name__, DriverContext).__name__}`" in hook.__doc__

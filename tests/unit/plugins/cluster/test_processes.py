@@ -185,7 +185,7 @@ def test_an_earlier_supervisor_stays_while_its_foreground_command_waits_for_it(t
     program = (
         f"from windlass.plugin.hostfs.descriptors import pidfd_open; pidfd_open({old}); print(flush=True); input()"
     )
-    command = [sys.executable, "-S", "-c", program, "--foreground"]
+    command = [sys.executable, "-c", program, "--foreground"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as foreground:
         foreground.stdout.readline()
         table.start("b", SLEEPER)

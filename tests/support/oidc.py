@@ -37,7 +37,8 @@ class Provider(ThreadingHTTPServer):
     def token(self, key=KEY, kid="one", algorithm="RS256", **claims):
         claims = {"iss": self.url, "aud": "windlass", "sub": "u1", "exp": time.time() + 600, **claims}
         present = {name: value for name, value in claims.items() if value is not None}
-        return jwt.encode(present, key, algorithm, {"kid": kid} if kid else None)
+        signer = None if algorithm == "none" else jwt.Key.load(key, algorithm)
+        return jwt.encode(present, signer, algorithm, {"kid": kid} if kid else None)
 
 
 class Documents(BaseHTTPRequestHandler):

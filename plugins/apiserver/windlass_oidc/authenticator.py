@@ -44,16 +44,18 @@ class OidcAuthenticator:
             return None
         if unverified["payload"].get("iss") != self._options["issuer_url"]:
             return None
-        return self._user(self._verify(token, unverified["header"].get("kid")))
+        header = unverified["header"]
+        return self._user(self._verify(token, header.get("kid"), header.get("alg")))
 
-    def _verify(self, token: str, key_id: str | None) -> dict[str, Any]:
+    def _verify(self, token: str, key_id: str | None, algorithm: str) -> dict[str, Any]:
+        if algorithm not in self._options["signing_algorithms"]:
+            raise _rejected("its alg value is not allowed")
         reason = "its signing key is not known; retry, then see the API server's log"
         for key in self._keys.matching(key_id):
             try:
                 claims = jwt.decode(
                     token,
-                    key.key,
-                    algorithms=self._options["signing_algorithms"],
+                    jwt.Key.load(key.key, algorithm),
                     audience=self._options["client_id"],
                     leeway=CLOCK_SKEW_SECONDS,
                     options={"require": ["exp"], "verify_iat": False},  # `iat` is only informative

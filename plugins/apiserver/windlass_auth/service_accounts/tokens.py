@@ -103,9 +103,10 @@ class ServiceAccountTokens:
         import jwt  # noqa: PLC0415
 
         header, issuer = self._header(token)
-        key = self.keys.public.get(str(header.get("kid")))
-        if key is None or header.get("alg") != ALGORITHM:
+        public = self.keys.public.get(str(header.get("kid")))
+        if public is None or header.get("alg") != ALGORITHM:
             raise UnauthorizedError("the service account token is not signed by a key of this cluster")
+        key = jwt.Key.load(public, ALGORITHM)
         # The times are checked against the injected clock below.
         options: Any = {"require": list(REQUIRED), "verify_exp": False, "verify_nbf": False, "verify_iat": False}
         try:
@@ -165,4 +166,4 @@ def signer_of(token: str) -> str:
 def _sign(claims: dict[str, Any], keys: SigningKeys) -> str:
     import jwt  # noqa: PLC0415
 
-    return jwt.encode(claims, keys.private, algorithm=ALGORITHM, headers={"kid": keys.key_id})
+    return jwt.encode(claims, jwt.Key.load(keys.private, ALGORITHM), headers={"kid": keys.key_id})

@@ -119,7 +119,9 @@ def test_hostile_tokens_are_rejected(box):
 
     def signed(key=None, headers=None, **changes):
         claims = {k: v for k, v in {**good, **changes}.items() if v is not None}
-        return jwt.encode(claims, key or box.tokens.keys.private, algorithm="ES256", headers=headers or {"kid": kid})
+        return jwt.encode(
+            claims, jwt.Key.load(key or box.tokens.keys.private, "ES256"), headers=headers or {"kid": kid}
+        )
 
     hostile = {
         "none": unsigned,

@@ -22,6 +22,7 @@ from pathlib import Path
 
 from redeploy import BASE_IMAGE, DOCKERFILE, ROOT, ROOT_FILES, environment_in, running_cluster
 
+from tests.support.executor_cluster import worker_base
 from tests.support.python_images import write_files
 from tests.support.saved_images import Saved, docker_archive
 from windlass.plugin.hostfs.privileges import Ability, can
@@ -37,7 +38,7 @@ COMMANDS = {
     "Windlass": f"{WINDLASS} run --base {BASE_IMAGE} train.py",
     "Docker": "docker build --quiet --tag train . >/dev/null && docker run --rm train python train.py",
 }
-TASKS = f"""
+TASKS = """
 import statistics, time
 from concurrent.futures import ProcessPoolExecutor
 from windlass_run import Executor
@@ -49,9 +50,9 @@ def milliseconds(executor):
         executor.submit(abs, number).result()
         yield (time.perf_counter() - started) * 1000
 
-with ProcessPoolExecutor(1) as local, Executor(1, base={BASE_IMAGE!r}) as remote:
+with ProcessPoolExecutor(1) as local, Executor(1, base="../worker.tar") as remote:
     theirs, ours = (statistics.median(milliseconds(executor)) for executor in (local, remote))
-print(f"a warm task: median {{ours:.2f}} ms, ProcessPoolExecutor {{theirs:.2f}} ms (target: under 10 ms)")
+print(f"a warm task: median {ours:.2f} ms, ProcessPoolExecutor {theirs:.2f} ms (target: under 10 ms)")
 """
 
 
@@ -77,6 +78,7 @@ def compare(top, daemon):
         for number in range(ROUNDS + 1):
             for name in list(COMMANDS)[:: -1 if number % 2 else 1]:
                 seconds[name].append(seconds_to_output(COMMANDS[name], project, f"{name} {number}", environment))
+        worker_base(top / "worker.tar")  # a worker needs the client's version of Python
         subprocess.run([sys.executable, "-c", TASKS], cwd=project, env=environment, check=True)
     ours, theirs = (statistics.median(times[1:]) for times in seconds.values())
     print(

@@ -23,7 +23,7 @@ def worker_base(path, *, is_complete=False):
     packages = (*runnable_python.PACKAGES, "logging", "string")
     extensions = re.compile(rf"{runnable_python.EXTENSIONS.pattern}|_(opcode|pickle|typing)\.")
     if is_complete:
-        packages += ("asyncio", "concurrent", "multiprocessing", "sysconfig", "unittest")
+        packages += ("asyncio", "concurrent", "multiprocessing", "unittest")
         extensions = re.compile("(?!_tkinter)")
     with mock.patch.multiple(runnable_python, PACKAGES=packages, EXTENSIONS=extensions):
         path.write_bytes(runnable_python.runnable_base())

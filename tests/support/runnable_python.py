@@ -2,6 +2,7 @@
 
 import importlib.util
 import marshal
+import os
 import re
 import shutil
 import struct
@@ -22,12 +23,13 @@ PACKAGES = (
     "json",
     "pathlib",
     "re",
+    "sysconfig",
     "urllib",
     "zipfile",
     "compression",
 )
 EXTENSIONS = re.compile(
-    r"_?(ctypes|json|struct|posixsubprocess|select|math|zlib|binascii|random|sha\d*|bisect|fcntl|grp)\."
+    r"_?(ctypes|json|struct|posixsubprocess|select|math|zlib|binascii|random|sha\d*|blake2|md5|bisect|fcntl|grp)\."
 )
 APT_GET = b'#!/bin/sh\n[ "$1" != install ] || { mkdir -p /usr/share; echo "$@" >>/usr/share/installed; }\n'
 PIP = b"""import os, sys, tarfile
@@ -54,7 +56,8 @@ def runnable_base(*, uncompiled=(), tools=("cat", "id", "mkdir", "rm", "sleep"))
     extensions = [path for path in library.glob("lib-dynload/*.so") if EXTENSIONS.match(path.name)]
     programs = [python, Path(shutil.which("busybox")), *extensions]
     linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=False).stdout
-    files = {*programs, *map(Path, re.findall(r"(/\S+) \(0x", linked)), *library.glob("*.py")}
+    shared = [Path(os.path.normpath(path)) for path in re.findall(r"(/\S+) \(0x", linked)]  # conda's have `..`
+    files = {*programs, *shared, *library.glob("*.py")}
     files.update(path for name in PACKAGES for path in (library / name).rglob("*.py"))
     members = [entry(str(path)[1:], path.read_bytes(), mode=0o755) for path in sorted(files)]
     members += [entry(f"tools/{name}", kind=tarfile.SYMTYPE, link=str(programs[1])) for name in tools]

@@ -42,7 +42,7 @@ class TestChroot(RuntimeConformance):
         await driver.close()
 
     async def test_idle_streams_hold_no_threads(self):
-        pytest.skip("asyncio before Python 3.12 has a thread for each child process")
+        pytest.skip("without os.pidfd_open, asyncio has a thread for each child process")
 
     async def test_a_new_agent_adopts_a_container_and_reports_its_exit(self, driver, tmp_path):
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())

@@ -24,23 +24,19 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
           cache: pip
       - run: make --keep-going check PYTHON=python
 
   fast:
-    name: fast tests on Python ${{ matrix.python }}
+    name: fast tests
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
           cache: pip
       - run: CI=false make test-fast PYTHON=python # this job lacks privileges, so some tests are skipped
 
@@ -53,4 +49,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the tests build earlier releases from the history
-      - run: sudo .ci/run
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - run: sudo PYTHON="$(command -v python)" .ci/run

@@ -9,7 +9,7 @@ from windlass.testing.netns import private_network
 
 PAGE = ROOT / "docs/extend/tutorial.md"
 BLOCK = re.compile(r"^```(sh|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-ENVIRONMENT = "python3 -m venv"
+ENVIRONMENT = "python3.14 -m venv"
 """Begins the one block that is not run: the test has an environment, which needs no package index."""
 
 

@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
 # Build the disk of an ARM64 machine with Debian 13 and Windlass, which runs arm64-job.sh when it boots.
 #   build-arm64.sh DIR    needs DIR/root from build-image.sh, and writes disk.img, vmlinuz and initrd.img to DIR/arm64
-# No ARM64 program runs here. The x86-64 root has the same release of Debian, so its apt and Python do the work.
+# No ARM64 program runs here. The x86-64 root has the same versions of Debian and Python, so its programs do the work.
 # The packages are only unpacked, so the machine has no systemd.
 set -euo pipefail
 [ -n "${IN_PRIVATE_MOUNTS:-}" ] || IN_PRIVATE_MOUNTS=yes exec unshare --mount --propagation private "$0" "$@"
 tools=$(realpath "$1")/root
 out=$(realpath "$1")/arm64
 root=$out/root
+python=python$(cat "$(dirname "$0")/../../.python-version")
 packages=(
     base-files base-passwd bash busybox-static ca-certificates coreutils dash findutils grep iproute2 kmod libc-bin
-    libstdc++6 linux-image-cloud-arm64 mount netbase nftables procps python3 sed util-linux
+    libstdc++6 linux-image-cloud-arm64 mount netbase nftables procps sed util-linux
 )
 
 # in_tools COMMAND...: DIR/arm64 is /mnt there.
-in_tools() { env -u PYTHONHOME {PIP_CERT,SSL_CERT_FILE}=/mnt/ca.crt PATH=/usr/sbin:/usr/bin chroot "$tools" "$@"; }
+in_tools() { env -u PYTHONHOME {PIP_CERT,SSL_CERT_FILE}=/mnt/ca.crt PATH=/usr/local/bin:/usr/sbin:/usr/bin chroot "$tools" "$@"; }
 
 unpack_packages() {
     local apt=(apt-get -qq -o APT::Architecture=arm64 -o APT::Architectures=arm64 -o APT::Sandbox::User=root)
@@ -30,7 +31,8 @@ unpack_packages() {
     cp "$root/usr/share/base-passwd/group.master" "$root/etc/group"
     cat "$root"/usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
     in_tools depmod --basedir /mnt/root "$(ls "$root/usr/lib/modules")"
-    in_tools python3 -m compileall -qq -j0 -s /mnt/root -p / /mnt/root/usr/lib/python3.13
+    tests/vm/install-python.sh "$root" linux-aarch64
+    in_tools $python -m compileall -qq -j0 -s /mnt/root -p / /mnt/root/opt/python/lib/$python
 }
 
 # The environment has the same path on both machines, because its scripts name their interpreter.
@@ -42,13 +44,13 @@ install_windlass() {
     tar -c -C "$tools/root/windlass" --exclude .venv --exclude __pycache__ . | tar -x -C "$out/source"
     cp -r --parents -t "$root/root/windlass" tests/vm
     in_tools "${pip[@]}" wheel --no-deps --no-build-isolation --wheel-dir /mnt/wheel /mnt/source
-    in_tools python3 -m venv --without-pip /mnt/root$venv
+    in_tools $python -m venv --without-pip /mnt/root$venv
     in_tools "${pip[@]}" install --no-compile --only-binary :all: "${platforms[@]}" --root-user-action ignore \
-        --constraint /mnt/source/constraints.txt --target /mnt/root$venv/lib/python3.13/site-packages \
+        --constraint /mnt/source/constraints.txt --target /mnt/root$venv/lib/$python/site-packages \
         /mnt/wheel/"$(ls "$out/wheel")"
-    sed "1s|.*|#!$venv/bin/python|" "$root$venv/lib/python3.13/site-packages/bin/windlass" >"$root$venv/bin/windlass"
+    sed "1s|.*|#!$venv/bin/python|" "$root$venv/lib/$python/site-packages/bin/windlass" >"$root$venv/bin/windlass"
     chmod +x "$root$venv/bin/windlass"
-    in_tools python3 -W ignore -m compileall -qq -j0 -s /mnt/root -p / /mnt/root$venv/lib/python3.13 || true
+    in_tools $python -W ignore -m compileall -qq -j0 -s /mnt/root -p / /mnt/root$venv/lib/$python || true
 }
 
 # The initial RAM disk only loads the disk's drivers.

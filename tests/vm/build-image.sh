@@ -18,6 +18,8 @@ if [ ! -e "$out/bootstrapped" ]; then
     touch "$out/bootstrapped"
 fi
 
+tests/vm/install-python.sh "$root" linux-64
+
 mkdir -p "$root/root/windlass"
 find "$root/root/windlass" -mindepth 1 -maxdepth 1 ! -name .venv -exec rm -rf {} +
 git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$root/root/windlass"
@@ -30,6 +32,8 @@ chmod +x "$root/usr/sbin/policy-rc.d"
 mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
 env -u VENV -u PYTHON {PIP_CERT,REQUESTS_CA_BUNDLE,SSL_CERT_FILE}=/tmp/ca.crt PATH=/usr/sbin:/usr/bin chroot "$root" bash -ec '
+    /root/windlass/.venv/bin/python -c "import sys; sys.exit(sys.base_prefix != \"/opt/python\")" 2>/dev/null ||
+        rm -rf /root/windlass/.venv  # an earlier build may have had another Python
     STORE=zookeeper /root/windlass/.ci/setup install
     /root/windlass/.venv/bin/pip install --quiet --disable-pip-version-check --constraint /root/windlass/constraints.txt \
         grpcio pytest pytest-asyncio pytest-timeout  # for the CSI test driver and the NFS tests

@@ -22,7 +22,15 @@ def _is_built_in(path: Path) -> bool:
     return _read(path).get("tool", {}).get("windlass", {}).get("built-in", True)
 
 
+OLDEST_PYTHON = _read(Path("pyproject.toml"))["project"]["requires-python"].removeprefix(">=")
 PARTS = [Path("core/pyproject.toml"), *filter(_is_built_in, sorted(Path("plugins/addons").glob("*/pyproject.toml")))]
+
+
+def _for_supported_python(requirement: str) -> str:
+    """Hide a requirement from an older Python, whose pip would report a missing library instead of the real cause."""
+    name, _, marker = requirement.partition("; ")
+    supported = f"python_version >= '{OLDEST_PYTHON}'"
+    return f"{name}; {supported} and ({marker})" if marker else f"{name}; {supported}"
 
 
 def _metadata() -> dict[str, Any]:
@@ -31,7 +39,7 @@ def _metadata() -> dict[str, Any]:
     requirements = set()
     entry_points = defaultdict(dict)
     for table in tables:
-        requirements.update(table["dependencies"])
+        requirements.update(map(_for_supported_python, table["dependencies"]))
         for group, entries in {"console_scripts": table.get("scripts", {}), **table["entry-points"]}.items():
             entry_points[group] |= {name: f"{name} = {target}" for name, target in entries.items()}
     lines = {group: list(entries.values()) for group, entries in entry_points.items()}

@@ -3,7 +3,15 @@
 This module has the names that most plugins need. docs/extend/plugins.md lists the other public modules.
 """
 
+import sys
 from typing import TYPE_CHECKING
+
+# Installers check this too, but `git pull` changes an editable installation without them. The imports below would fail.
+if sys.version_info < (3, 14):  # noqa: UP036
+    sys.exit(
+        f"windlass: this release needs Python 3.14, but {sys.executable} is {sys.version.split()[0]}; "
+        'follow "Move to a newer Python" in the manual'
+    )
 
 from windlass import lazy_names, moved
 from windlass.apimachinery.resource import Resource

@@ -29,6 +29,15 @@ def read_nodes(cluster: Cluster, data_dir: DataDir) -> list[Obj]:
         return api.visible("/api/v1/nodes", cluster)
 
 
+def running_release(cluster: Cluster, api: Api) -> str:
+    """Return the version of Windlass that this machine runs, or '' if the API server does not respond."""
+    reported = api.get("/version").get("gitVersion", "")
+    if cluster.joined and reported:  # the control planes are upgraded before it
+        status = api.get(f"/api/v1/nodes/{cluster.node_name}").get("status", {})
+        reported = status.get("nodeInfo", {}).get("kubeletVersion", reported)
+    return str(reported.partition("+windlass.")[2])
+
+
 def other_servers(cluster: Cluster, data_dir: DataDir) -> list[str]:
     """Return the URLs of the other control planes that this one's agent has seen. They may be down or removed."""
     if cluster.joined or cluster.store.partition("://")[0] in UNSHARED_STORES:

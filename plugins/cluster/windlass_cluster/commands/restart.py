@@ -1,17 +1,22 @@
 """`windlass restart`."""
 
+import os
 import shlex
-from contextlib import suppress
+import sys
+from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 
 from windlass.cli.connection import connect, kubeconfig_options
 from windlass.cli.hints import directory_hint
 from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, changed_options
-from windlass.cli.local.command_lines import Options, arguments
+from windlass.cli.local.command_lines import WINDLASS, Options, arguments
 from windlass.cli.local.config_changes import note_config_changes
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress, report, warn
 from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.local.processes.location import check_not_live_copy, check_not_moved_live
@@ -19,8 +24,11 @@ from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.errors import ConfigError
 from windlass.plugin.loading.safeguards import check_safeguards
+from windlass.version import __version__
+from windlass_cluster.api import Api, running_release
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.commands.service import report_other_installation
 from windlass_cluster.commands.up import plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.growth.lock import restarting, unchanged
@@ -31,9 +39,16 @@ from windlass_cluster.lifecycle.single_process import as_running
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
+from windlass_cluster.rollouts.upgrade.by_hand import prepare_machine, runs_other_python
+from windlass_cluster.rollouts.upgrade.installation import Installation
 
 CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
 """The options whose change a restart can apply."""
+
+
+class _Mode(NamedTuple):
+    dry_run: bool
+    is_rollout: bool
 
 
 @click.command()
@@ -52,6 +67,7 @@ CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
     default=None,
     help="Run the API server, the manager and the host agent in one process from now on, or each in its own.",
 )
+@click.option("--dry-run", is_flag=True, help="Only check that this installation can take over the running processes.")
 # A rollout passes this to the next release too, so it must stay.
 @click.option("--reason-file", type=FILE, hidden=True, help="Write to this file why a process did not come back.")
 @kubeconfig_options
@@ -65,6 +81,7 @@ def restart(  # noqa: PLR0913 - one per option
     is_cluster_wide: bool,
     settle_seconds: int | None,
     single_process: bool | None,
+    dry_run: bool,
     reason_file: Path | None,
     kubeconfig: Path | None,
     context: str,
@@ -72,22 +89,26 @@ def restart(  # noqa: PLR0913 - one per option
     """Restart Windlass's processes on this machine, one at a time. Pods keep running.
 
     This applies a changed configuration file, a new plugin or a new release. The file and the plugins are checked
-    first. Without a PROCESS, all are restarted. The daemon of a runtime keeps running, and so does a
-    ZooKeeper member that the quorum needs. Servers that share a process restart together.
+    first, and so is running work that a new release's defaults would stop. Without a PROCESS, all are restarted. The
+    daemon of a runtime keeps running, and so does a ZooKeeper member that the quorum needs. Servers that share a
+    process restart together.
     """
     if single_process is not None and (names or is_cluster_wide):
         raise click.UsageError("--[no-]single-process applies to this machine as a whole; omit PROCESS and --cluster")
     if not is_cluster_wide:
         if kubeconfig or context or settle_seconds is not None:
             raise click.UsageError("--kubeconfig, --context and --settle-seconds need --cluster")
+        options = _up_options(config_path, single_process=single_process)
         try:
-            _restart_machine(names, data_dir, _up_options(config_path, single_process=single_process))
+            _restart_machine(names, data_dir, options, _Mode(dry_run=dry_run, is_rollout=bool(reason_file)))
         except RestartError as error:
             if reason_file:
                 with suppress(OSError):  # a full disk may be the reason
                     reason_file.write_text(error.reason, encoding="utf-8")
             raise
         return
+    if dry_run:
+        raise click.UsageError("--dry-run checks only this machine; omit --cluster, and run it on each machine")
     if names or config_path:
         raise click.UsageError(
             "--cluster restarts all processes with each machine's own configuration; omit PROCESS and --config"
@@ -110,7 +131,8 @@ def _up_options(config_path: Path | None, *, single_process: bool | None) -> Opt
     return {"config": config_path, "single_process": single_process, "no_single_process": single_process is False}
 
 
-def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options) -> None:
+def _running_machine(names: tuple[str, ...], data_dir: DataDir) -> tuple[Cluster, ProcessTable]:
+    """Lock the machine until the command ends. Raises ConfigError unless it runs, and has these processes."""
     click.get_current_context().with_resource(unchanged(data_dir))
     check_not_live_copy(data_dir)
     check_not_moved_live(data_dir)
@@ -128,6 +150,41 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options
         raise ConfigError(
             f"no process named {unknown[0]}; choose from {', '.join(own)}; {_application_advice(unknown[0])}"
         )
+    return known, processes
+
+
+def _take_over(
+    known: Cluster, data_dir: DataDir, processes: ProcessTable, config_path: Path | None, *, dry_run: bool
+) -> None:
+    """Check an upgrade by hand. If that switches the plugins' wheels, the command starts again to load them."""
+    with closing(Api.of(known, data_dir)) as api:
+        running = running_release(known, api)
+    is_other_python = runs_other_python(processes)
+    if not running:
+        if dry_run:
+            raise ConfigError("cannot check the running work: the API server does not respond; see `windlass status`")
+        if is_other_python:  # a restart may be the repair, so it continues
+            warn("the API server does not respond, so the running work is not checked against this release")
+        return
+    if running == __version__ and not is_other_python and not dry_run:
+        return
+    progress(f"Checking {known.node_name}, which runs Windlass {running}")
+    inherit_settings(processes)
+    cluster = replace(known, config=str(config_path.absolute())) if config_path else known
+    if prepare_machine(cluster, data_dir, processes, dry_run=dry_run):
+        progress("Switched the cluster's plugins to the wheels for this installation")
+        os.execv(WINDLASS[0], [*WINDLASS, *sys.argv[1:]])  # noqa: S606 - our own command
+
+
+def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options, mode: _Mode) -> None:
+    known, processes = _running_machine(names, data_dir)
+    # A rollout has checked all machines before the first turn. That of 0.3.0 is known only by its switch.
+    is_checked = mode.is_rollout or Installation.current().can_revert()
+    if mode.dry_run or not is_checked:
+        _take_over(known, data_dir, processes, options["config"], dry_run=mode.dry_run)
+    if mode.dry_run:
+        report(f"Windlass {__version__} can restart {known.node_name} (dry run)")
+        return
     cluster, drivers = plan_again(known, data_dir, processes, options)
     fixed = sorted(changed_options(known, cluster) - CHANGEABLE)
     if fixed:
@@ -146,7 +203,7 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options
         cluster.save(data_dir)
         note_config_changes(known, cluster, data_dir)
         note_auto_warning(cluster, data_dir, drivers)
-        chosen = [name for name in own if name in names or not names]
+        chosen = [name for name in process_names(known, data_dir) if name in names or not names]
         if ZOOKEEPER in chosen:
             restart_member(cluster, data_dir, processes, is_named=bool(names))
         others = [name for name in chosen if name != ZOOKEEPER]
@@ -155,6 +212,7 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options
         restart_processes(cluster, data_dir, processes, drivers, others, extend_addresses=extend_addresses)
     processes.keep_running()
     report_degradations(cluster, data_dir)
+    report_other_installation(data_dir)
 
 
 def plan_again(known: Cluster, data_dir: DataDir, processes: ProcessTable, options: Options) -> tuple[Cluster, Drivers]:

@@ -162,6 +162,21 @@ def report_outdated_units(data_dir: DataDir) -> None:
             )
 
 
+def report_other_installation(data_dir: DataDir) -> None:
+    """Warn of a unit that would start this cluster from another environment, and so perhaps an earlier release."""
+    programs = str(Path(WINDLASS[0]).parent)
+    for path in sorted(UNIT_DIRECTORY.glob("*.service")):
+        if _data_dir_of(path) != data_dir.root:
+            continue
+        found = re.search(r"^ExecStart=(.+)$", path.read_text(), re.MULTILINE)
+        python = Path(shlex.split(found[1])[0].replace("%%", "%")) if found else None
+        if python and str(python.parent) != programs:
+            warn(
+                f"{path} would start Windlass with {python} again. Run `{programs}/windlass service install "
+                f"--name {path.stem} --data-dir {data_dir.root}`, and then `systemctl restart {path.stem}`"
+            )
+
+
 def _data_dir_of(unit: Path) -> Path | None:
     """Return the data directory of a unit that `install` wrote, and None for any other."""
     with suppress(OSError, ValueError):

@@ -89,3 +89,19 @@ def test_a_cluster_is_started_again_if_its_unit_fails(run, monkeypatch, tmp_path
         processes.stop("manager", 0)
         processes.disconnect()
     assert run.calls[-1] == "disable"
+
+
+def test_a_unit_of_another_environment_is_reported(run, tmp_path, monkeypatch, capsys):
+    data_dir = DataDir(tmp_path / "data")
+    monkeypatch.setattr(service, "WINDLASS", ("/opt/old 100%/bin/python3", "-m", "windlass.cli"))
+    run("install", directory="data")
+    service.report_other_installation(data_dir)
+    assert capsys.readouterr().err == ""
+
+    monkeypatch.setattr(service, "WINDLASS", ("/opt/new/bin/python", "-m", "windlass.cli"))
+    service.report_other_installation(DataDir(tmp_path / "another cluster"))
+    assert capsys.readouterr().err == ""
+    service.report_other_installation(data_dir)
+    warning = capsys.readouterr().err
+    assert "would start Windlass with /opt/old 100%/bin/python3 again" in warning
+    assert "`/opt/new/bin/windlass service install --name windlass " in warning

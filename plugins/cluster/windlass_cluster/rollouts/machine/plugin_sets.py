@@ -117,6 +117,11 @@ def own_environment(directory: RolloutDir) -> dict[str, Any]:
     return describe_environment(own_path(directory))
 
 
+def prepared_plugins(host: Host) -> Path:
+    """Return the file with the plugins that `PluginSets.prepare` has unpacked."""
+    return _file(host, "next")
+
+
 def _file(host: Host, name: str) -> Path:
     return host.data_dir.cluster_plugins.with_stem(name)
 

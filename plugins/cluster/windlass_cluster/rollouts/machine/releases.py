@@ -37,7 +37,7 @@ class RestartStep:
 
     def prepare(self, host: Host, _rollout: Rollout) -> Plan:
         """Check the configuration file and the plugins, which may have changed since the processes started."""
-        _check_plugins(host, "`plugins check`")
+        check_plugins(host, "`plugins check`")
         return Plan(tuple(process_names(host.cluster, host.data_dir)))
 
     def apply(self, host: Host, _plan: Plan) -> None:
@@ -85,7 +85,7 @@ class UpgradeStep:
                     unpack_wheel(host.fetch(file), directory)
             check_dependents(self._installation.site, directory)
             check_change(host, [str(directory), *current_path(host)])
-            _check_plugins(host, f"`plugins check` of Windlass {target}", directory)
+            check_plugins(host, f"`plugins check` of Windlass {target}", directory)
         return Plan(tuple(process_names(host.cluster, host.data_dir)), {"release": rollout.id})
 
     def apply(self, host: Host, plan: Plan) -> None:
@@ -147,8 +147,11 @@ def check_dependents(site: Path, release: Path) -> None:
                 )
 
 
-def _check_plugins(host: Host, title: str, *directories: Path) -> None:
-    """Run `plugins check` on the machine's plugins and configuration, with `directories` first on the module path."""
+def check_plugins(host: Host, title: str, *directories: Path, plugins: Path | None = None) -> None:
+    """Run `plugins check` on the machine's plugins and configuration, with `directories` first on the module path.
+
+    The file `plugins` replaces the machine's list of the cluster's plugins. Raises RolloutError.
+    """
     search_path = os.pathsep.join(filter(None, (*map(str, directories), os.environ.get("PYTHONPATH"))))
     command = ["env", f"PYTHONPATH={search_path}", sys.executable, "-P", "-m", INSPECTION]
-    run_child(host, title, [*command, os.devnull, host.cluster.config], CHECK_SECONDS)
+    run_child(host, title, [*command, os.devnull, host.cluster.config], CHECK_SECONDS, plugins)

@@ -6,7 +6,7 @@ from contextlib import closing
 from packaging.version import Version
 
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.api import Api
+from windlass_cluster.api import Api, running_release
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts.upgrade.defaults import (
     claim_writers,
@@ -50,7 +50,7 @@ def find_conflicts(data_dir: DataDir) -> Iterator[str]:
     if cluster is None:
         return
     with closing(Api.of(cluster, data_dir)) as api:
-        if _has_defaults(api):
+        if _has_defaults(cluster, api):
             return
         survey = Survey(cluster, data_dir, api)
         found = [message for check in CHECKS for message in check(survey)]
@@ -69,7 +69,7 @@ def _report(messages: Sequence[str]) -> Iterator[str]:
         yield f"- {message}"
 
 
-def _has_defaults(api: Api) -> bool:
+def _has_defaults(cluster: Cluster, api: Api) -> bool:
     """Return whether the running release has these defaults, so that a restart or an upgrade changes nothing."""
-    _, _, running = api.get("/version").get("gitVersion", "").partition("+windlass.")
+    running = running_release(cluster, api)
     return bool(running) and Version(running) >= Version(RELEASE)

@@ -26,6 +26,9 @@ suites:
     - integration/plugins/test_up.py
     - integration/testing/test_client_defaults.py
 moved:
+  # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
+  'hasattr(os, "pidfd_open")': "True"
+  "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"
   windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
   find_rival: find_blocking_ingress
   windlass.plugin.kubelet: windlass_hostlib.kubelet
@@ -42,8 +45,6 @@ moved:
   windlass_cluster.processes.control: windlass.cli.local.processes.control
   windlass_cluster.processes.records: windlass.cli.local.processes.records
   windlass_cluster.processes.supervisor import next_delay: windlass.cli.local.processes.supervisor import next_delay
-  '("processes.table", "commands.up")': '("windlass.cli.local.processes.table", "windlass_cluster.commands.up")'
-  windlass_cluster.{module}.check_python: "{module}.check_python"
   # The plugin's package now also has helpers of the authorizers.
   '"windlass_kinds.core", "windlass.apis.core.v1.pod"': '"windlass_kinds.core.plugin", "windlass_kinds.core.v1.pods"'
   windlass_extensions.crds: windlass_api.crds

@@ -36,6 +36,9 @@ suites:
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
+  # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
+  'hasattr(os, "pidfd_open")': "True"
+  "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"
   windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
   windlass_notify.courier: windlass_notify.target_worker
   Courier: TargetWorker

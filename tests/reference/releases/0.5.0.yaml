@@ -37,6 +37,9 @@ suites:
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
+  # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
+  'hasattr(os, "pidfd_open")': "True"
+  "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"
   # Fakes of Scope lack its newer methods, and `remove` sends further requests.
   "SimpleNamespace(run=lambda work": "SimpleNamespace(run_light=lambda work"
   "return next(remaining), json": "return next(remaining, 200), json"

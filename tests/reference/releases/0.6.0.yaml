@@ -36,3 +36,7 @@ suites:
     - integration/hostagent/node/test_backup_crashes.py
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
+moved:
+  # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
+  'hasattr(os, "pidfd_open")': "True"
+  "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"

@@ -12,6 +12,7 @@ import zipfile
 
 OLDEST_PYTHON = (3, 14)
 MANIFEST = "windlass-bundle.json"
+START_SECONDS = 60
 PRINT_VERSION = 'import sys; print("%d.%d" % sys.version_info[:2], end="")'
 
 
@@ -26,8 +27,11 @@ def _bundled_versions() -> "list[str]":
 def _is_version(python: str, version: str) -> bool:
     """Return whether the command runs that version. pyenv has a command also for a version that is not active."""
     command = [python, "-c", PRINT_VERSION]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:  # noqa: S603 - no shell
-        return process.communicate()[0] == version.encode()
+    try:
+        printed = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=START_SECONDS)  # noqa: S603 - no shell
+    except (OSError, subprocess.SubprocessError):
+        return False
+    return printed == version.encode()
 
 
 def _switch_python() -> None:

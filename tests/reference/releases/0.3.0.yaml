@@ -29,6 +29,9 @@ moved:
   # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
   'hasattr(os, "pidfd_open")': "True"
   "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"
+  "import os; os.pidfd_open(": "from windlass.plugin.hostfs.descriptors import pidfd_open; pidfd_open("
+  '"-S", "-c", program, "--foreground"': '"-c", program, "--foreground"'
+  'delattr("os.pidfd_open")': 'delattr("os.pidfd_open", raising=False)'
   windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
   find_rival: find_blocking_ingress
   windlass.plugin.kubelet: windlass_hostlib.kubelet
@@ -169,3 +172,9 @@ differences:
     tests:
       unit/cluster/test_images.py::test_a_failed_node_does_not_affect_the_others:
         "because the cluster has no copy"
+  - class: the releases conflict
+    reason: >-
+      A Python without `os.pidfd_open` is no longer rejected, because it can run a cluster.
+    tests:
+      unit/cluster/test_processes.py::test_a_python_that_could_not_end_a_process_starts_none:
+        "DID NOT RAISE"

@@ -39,6 +39,9 @@ moved:
   # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
   'hasattr(os, "pidfd_open")': "True"
   "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"
+  "import os; os.pidfd_open(": "from windlass.plugin.hostfs.descriptors import pidfd_open; pidfd_open("
+  '"-S", "-c", program, "--foreground"': '"-c", program, "--foreground"'
+  'delattr("os.pidfd_open")': 'delattr("os.pidfd_open", raising=False)'
   windlass_hostagent.provisioning.claim_names: windlass_hostagent.claim_names
   windlass_notify.courier: windlass_notify.target_worker
   Courier: TargetWorker
@@ -177,3 +180,9 @@ differences:
     tests:
       unit/core/plugin/test_installation.py::test_commands_work_while_the_files_of_another_plugin_are_missing:
         "assert 'windlass-dashboard' in ''"
+  - class: the releases conflict
+    reason: >-
+      A Python without `os.pidfd_open` is no longer rejected, because it can run a cluster.
+    tests:
+      unit/plugins/cluster/test_processes.py::test_a_python_that_could_not_end_a_process_starts_none:
+        "DID NOT RAISE"

@@ -40,6 +40,9 @@ moved:
   # Windlass now runs on a Python without `os.pidfd_open`, and so must these tests.
   'hasattr(os, "pidfd_open")': "True"
   "process = os.pidfd_open(pid)": "from windlass.plugin.hostfs.descriptors import pidfd_open; process = pidfd_open(pid)"
+  "import os; os.pidfd_open(": "from windlass.plugin.hostfs.descriptors import pidfd_open; pidfd_open("
+  '"-S", "-c", program, "--foreground"': '"-c", program, "--foreground"'
+  'delattr("os.pidfd_open")': 'delattr("os.pidfd_open", raising=False)'
   # Fakes of Scope lack its newer methods, and `remove` sends further requests.
   "SimpleNamespace(run=lambda work": "SimpleNamespace(run_light=lambda work"
   "return next(remaining), json": "return next(remaining, 200), json"
@@ -92,3 +95,9 @@ differences:
     tests:
       unit/hostagent/pods/test_runtimes.py::test_the_node_is_not_ready_without_an_extra_runtime:
         "assert (True, '') =="
+  - class: the releases conflict
+    reason: >-
+      A Python without `os.pidfd_open` is no longer rejected, because it can run a cluster.
+    tests:
+      unit/plugins/cluster/test_processes.py::test_a_python_that_could_not_end_a_process_starts_none:
+        "DID NOT RAISE"

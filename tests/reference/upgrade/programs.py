@@ -3,16 +3,23 @@
 import subprocess
 import sys
 import tempfile
-from importlib import metadata
 from pathlib import Path
 
-from tests.support.environments import write_wheel
+from tests.support.needs import unavailable
 
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
 PREVIOUS_RELEASE = "0e32517e"
 RELEASE_0_5_0 = "e11779a9"
-WRITTEN_BY_PIP = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json")
+RUNS_EARLIER_RELEASES = "import os, sys; os.pidfd_open; assert (3, 11) <= sys.version_info < (3, 15)"
+
+
+def earlier_python():
+    """Return a Python on which earlier releases can run a cluster. Their users mostly have the distribution's."""
+    for python in ("/usr/bin/python3", sys.executable):
+        if subprocess.run([python, "-c", RUNS_EARLIER_RELEASES], capture_output=True, check=False).returncode == 0:
+            return python
+    return unavailable("earlier releases need a Python from 3.11 to 3.14 with os.pidfd_open, such as Debian's")
 
 
 def previous_windlass(outside, release=PREVIOUS_RELEASE):
@@ -22,18 +29,9 @@ def previous_windlass(outside, release=PREVIOUS_RELEASE):
         with tempfile.NamedTemporaryFile(suffix=".tar.gz") as source:
             archive = ["git", "archive", "--prefix=windlass/", f"--output={source.name}", release]
             subprocess.run(archive, cwd=ROOT, check=True)
-            subprocess.run([sys.executable, "-m", "venv", prefix], check=True)
+            subprocess.run([earlier_python(), "-m", "venv", "--clear", prefix], check=True)
             subprocess.run([*outside, prefix / "bin/pip", "install", "--quiet", source.name], check=True)
     return prefix / "bin/windlass"
-
-
-def previous_wheel(outside, directory, release):
-    """Pack the installed files of an earlier release as a wheel, for environments that a test may change."""
-    site = next(previous_windlass(outside, release).parents[1].glob("lib/*/site-packages"))
-    (installed,) = metadata.distributions(name="windlass", path=[str(site)])
-    paths = [path for path in installed.files if ".." not in path.parts and path.suffix != ".pyc"]
-    files = {str(path): path.read_binary() for path in paths if path.name not in WRITTEN_BY_PIP}
-    return write_wheel(directory, "windlass", installed.version, files, installed.read_text("METADATA"))
 
 
 def kubectl(outside, version):

@@ -3,24 +3,25 @@
 from contextlib import contextmanager
 from types import SimpleNamespace
 
-from tests.reference.upgrade.programs import PREVIOUS_RELEASE, previous_wheel
+from tests.reference.upgrade.programs import PREVIOUS_RELEASE, previous_windlass
 from tests.reference.upgrade.test_rolling_upgrade import identities
 from tests.reference.upgrade.two_machines import two_machines
-from tests.support.environments import windlass_wheel
 from tests.support.manual import script_of, sections
 from tests.support.run_user import busybox_tools
 from tests.support.runnable_python import runnable_base
 from tests.support.waiting import wait_until
 from windlass.version import __version__
 
-REINSTALL = "python -m pip install --force-reinstall --no-index --no-deps --no-compile"
+NEW_COMMAND = "/opt/windlass-3.14/bin/windlass"
+LINK = "/usr/local/bin/windlass"
+"""As the manual names them."""
 
 
 @contextmanager
 def installed_cluster(outside, root, release=PREVIOUS_RELEASE):
     """Yield the `cluster` of the other functions. The previous release is installed, but not started."""
-    wheel = previous_wheel(outside, root, release)
-    with two_machines(root, wheel) as (internet, server, worker):
+    previous = previous_windlass(outside, release)
+    with two_machines(root, previous) as (internet, server, worker):
         (server.home / "base.tar").write_bytes(runnable_base(tools=busybox_tools()))
         yield SimpleNamespace(
             root=root,
@@ -28,8 +29,7 @@ def installed_cluster(outside, root, release=PREVIOUS_RELEASE):
             server=server,
             worker=worker,
             get=lambda *arguments: internet.administrators_view(server.host).get(*arguments),
-            previous_wheel=wheel,
-            previous_version=wheel.name.split("-")[1],
+            previous_version=server("windlass --version").split()[1],
             runs={},
         )
 
@@ -45,8 +45,24 @@ def start(cluster, options):
     wait_for_version(cluster, cluster.previous_version)
 
 
+def moving_lines(machine):
+    """Return the commands of "Move to a newer Python" that use the machine's new environment."""
+    script = script_of(sections("operate/upgrading.md")["Move to a newer Python"])
+    lines = [line for line in script.splitlines() if NEW_COMMAND in line]
+    return [line.replace(NEW_COMMAND, str(machine.current)).replace(LINK, str(machine.command)) for line in lines]
+
+
 def upgrade(cluster):
-    cluster.server(f"windlass upgrade {windlass_wheel(cluster.root / 'new')} --settle-seconds 1")
+    """Check both machines, take a backup, and move them to their new environments."""
+    machines = (cluster.server, cluster.worker)
+    for machine in machines:
+        check, *_ = moving_lines(machine)
+        machine(check)
+    key = cluster.server.host.data_dir / "state.key"
+    cluster.server(f"rm -f before-upgrade.backup; windlass backup before-upgrade.backup --passphrase-file {key}")
+    for machine in machines:
+        _, *lines = moving_lines(machine)
+        machine("\n".join(lines))
     wait_for_version(cluster, __version__)
 
 
@@ -54,7 +70,7 @@ def go_back(cluster):
     for machine in (cluster.worker, cluster.server):
         for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
             if "/pip install" in line:
-                machine(f"{REINSTALL} {cluster.previous_wheel}")
+                machine(f"ln -sf {machine.previous} {machine.command}")
             elif "for 0.3.0 or earlier" not in line:
                 machine(line)
     wait_for_version(cluster, cluster.previous_version)

@@ -136,11 +136,11 @@ def test_the_earlier_data_and_runs_are_there(cluster):
     check_run(cluster, "ann", "running")
 
 
-def test_the_new_release_restores_the_backup_that_the_upgrade_wrote(cluster):
+def test_the_new_release_restores_the_backup_from_before_the_upgrade(cluster):
     as_user(cluster, "ann", "delete secret token")
     with steady_traffic(cluster.server, cluster.worker):
         data_dir = cluster.server.host.data_dir
-        restore_objects(cluster, f"{data_dir}/before-upgrade-*.backup", f"--passphrase-file {data_dir}/state.key")
+        restore_objects(cluster, "before-upgrade.backup", f"--passphrase-file {data_dir}/state.key")
         check_data(cluster, "before", "ann")
     assert services(cluster) == cluster.services
 

@@ -1,4 +1,4 @@
-"""A control plane with Docker and a worker, each with the previous release in an environment of its own."""
+"""A control plane with Docker and a worker, each with an earlier release and today's code in two environments."""
 
 import os
 import shutil
@@ -8,8 +8,6 @@ import time
 from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
-
-from uv import find_uv_bin
 
 from tests.support.environments import make_environment
 from tests.support.sites import simulated_internet
@@ -25,14 +23,17 @@ PAUSE_SECONDS = 0.2
 class Machine:
     """Call it with a shell command, which runs in its home directory and must succeed. It returns standard output."""
 
-    def __init__(self, host, root, wheel):
+    def __init__(self, host, root, previous):
         self.host = host
         self.home = root / f"home-{host.name}"
         shutil.copytree(Path(__file__).with_name("home"), self.home)
-        self.python = make_environment(root / "environments" / host.name, wheel)
-        self.python.with_name("uv").symlink_to(find_uv_bin())
+        self.previous = previous
+        self.current = make_environment(root / "environments" / host.name).with_name("windlass")
+        self.command = self.home / "bin/windlass"
+        self.command.parent.mkdir()
+        self.command.symlink_to(previous)
         self.environment = {
-            "PATH": f"{self.python.parent}:{os.environ['PATH']}",
+            "PATH": f"{self.command.parent}:{os.environ['PATH']}",
             "HOME": str(self.home),
             "DOCKER_HOST": f"unix://{self.home}/no-docker",
             "WINDLASS_DATA_DIR": str(host.data_dir),
@@ -101,11 +102,11 @@ def _network_of(host):
 
 
 @contextmanager
-def two_machines(root, wheel):
-    """Yield the internet between them, the server and the worker. Windlass is installed, but not started."""
+def two_machines(root, previous):
+    """Yield the internet between them, the server and the worker. `windlass` is the command `previous`, and not started."""
     with ExitStack() as daemons, simulated_internet(root) as internet:
-        server = Machine(internet.server("server"), root, wheel)
-        worker = Machine(internet.server("worker"), root, wheel)
+        server = Machine(internet.server("server"), root, previous)
+        worker = Machine(internet.server("worker"), root, previous)
         with _network_of(server.host):
             # These are Docker's defaults, and the rules stay in the server's namespace.
             dockerd = daemons.enter_context(PrivateDockerd.temporary(options=["--iptables", "--ip-forward"]))

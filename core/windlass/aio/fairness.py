@@ -175,7 +175,7 @@ def on_loop[*Args, T](function: Callable[[*Args], T], *args: *Args) -> T:
         finally:
             _state.allowance = allowance
     result: Future[T] = Future()
-    loop.call_soon_threadsafe(_call_for, result, function, *args)
+    loop.call_soon_threadsafe(_call_for, [result], function, *args)
     try:
         while not wait([result], timeout=1).done:
             if not loop.is_running():  # otherwise this thread would keep the process from exiting
@@ -185,7 +185,8 @@ def on_loop[*Args, T](function: Callable[[*Args], T], *args: *Args) -> T:
         del result  # as in `offload`
 
 
-def _call_for[T, *Args](result: Future[T], function: Callable[[*Args], T], *args: *Args) -> None:
+def _call_for[T, *Args](box: list[Future[T]], function: Callable[[*Args], T], *args: *Args) -> None:
+    result = box.pop()  # an error's traceback has the loop's handle, which has these arguments
     try:
         result.set_result(function(*args))
     except Exception as error:  # noqa: BLE001 - raised in the caller's thread

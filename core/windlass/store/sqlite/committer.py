@@ -79,6 +79,7 @@ class Committer:
         self._enqueue_pending()
         self._queue.put(None)
         await asyncio.to_thread(self._thread.join)
+        await asyncio.sleep(0)  # a quick join does not yield, and the last results wait in the loop
 
     async def _commit_later(self, operation: Request) -> int:
         while self._queued_bytes >= QUEUE_BYTES:

@@ -1,6 +1,7 @@
 """Runs the volume and provisioner conformance suites. Mounting requires root."""
 
 import sqlite3
+from contextlib import closing
 
 import pytest
 from windlass_sqlite_volumes.driver import SqliteVolumes
@@ -53,7 +54,7 @@ async def test_a_pods_files_can_be_queried_in_sql(driver, tmp_path):
     (staging / "deep/file").write_text("content")
     (staging / "link").symlink_to("/etc/passwd")
     await driver.node_unstage_volume(volume, str(staging))
-    with sqlite3.connect(tmp_path / "volumes.db") as connection:
+    with closing(sqlite3.connect(tmp_path / "volumes.db")) as connection, connection:
         rows = dict(connection.execute("select path, content from files where volume = 'v'"))
     connection.close()
     assert rows["deep/file"] == b"content"

@@ -151,13 +151,17 @@ def test_a_silent_server_times_out(server):
         send(transport, "GET", "/silent", timeout_seconds=0.01)
 
 
-async def test_a_connection_whose_request_was_cancelled_is_closed():
+async def test_a_connection_whose_request_was_cancelled_is_closed(monkeypatch):
+    cancelled = threading.Event()
+    connect = socket.create_connection
+    monkeypatch.setattr(socket, "create_connection", lambda *args: cancelled.wait(60) and connect(*args))
     with socket.create_server(("127.0.0.1", 0)) as listener:
         url = f"http://127.0.0.1:{listener.getsockname()[1]}"
         opening = asyncio.ensure_future(Wire.open(url, None, None, 60, LoopWaiter()))
         await asyncio.sleep(0)
         opening.cancel()
         await asyncio.wait([opening])
+        cancelled.set()
         with listener.accept()[0] as peer:
             peer.settimeout(60)
             assert peer.recv(1) == b""

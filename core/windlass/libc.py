@@ -1,4 +1,4 @@
-"""The C library, for the system calls that `os` lacks.
+"""The C library, for the system calls that `os` lacks in some or all builds of Python.
 
 The process runtime's shim has its own handle, because it cannot afford to import `windlass`.
 """
@@ -8,6 +8,11 @@ import os
 import signal
 
 PR_SET_PDEATHSIG = 1
+P_PIDFD = 3
+"""The first argument of `os.waitid` for a descriptor from `pidfd_open`."""
+_PIDFD_SEND_SIGNAL = ctypes.c_long(424)
+_PIDFD_OPEN = ctypes.c_long(434)
+_MFD_CLOEXEC = 1
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -26,3 +31,18 @@ def die_with_parent() -> None:
     """Have the kernel kill this process when the thread that started it exits. Only Linux can."""
     if hasattr(libc, "prctl"):
         libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def pidfd_open(pid: int) -> int:
+    """Return a descriptor that becomes readable when a process exits. Raises ProcessLookupError and OSError."""
+    return checked(libc.syscall(_PIDFD_OPEN, pid, 0), f"open process {pid}")
+
+
+def pidfd_send_signal(descriptor: int, number: int) -> None:
+    """Signal a process, never a later one with its ID. Raises ProcessLookupError and OSError."""
+    checked(libc.syscall(_PIDFD_SEND_SIGNAL, descriptor, number, None, 0), f"send signal {number}")
+
+
+def memfd_create(name: str) -> int:
+    """Return a descriptor of a new file that is never written to a file system. Raises OSError."""
+    return checked(libc.memfd_create(os.fsencode(name), _MFD_CLOEXEC), f"create {name} in memory")

@@ -12,8 +12,8 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from windlass.libc import memfd_create
 from windlass.parts import PARTS, current_part
-from windlass.plugin.hostfs.descriptors import memfd_create
 
 FILE_NAME = "windlass-heartbeat"
 BEAT_SECONDS = 2.0

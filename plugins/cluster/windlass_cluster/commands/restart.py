@@ -38,8 +38,8 @@ from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.lifecycle.single_process import as_running
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.rollouts.machine.by_hand import prepare_machine, runs_other_python
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
-from windlass_cluster.rollouts.upgrade.by_hand import prepare_machine, runs_other_python
 from windlass_cluster.rollouts.upgrade.installation import Installation
 
 CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}

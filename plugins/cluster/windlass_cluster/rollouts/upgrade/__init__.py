@@ -1,7 +1,7 @@
 """Upgrading and restarting Windlass itself, as two kinds of step in a rollout.
 
 `checks` and `defaults` decide whether one may start, `installation` replaces the files, and `machine.releases` has the
-steps. `by_hand` gives `windlass restart` the same checks.
+steps. `machine.by_hand` gives `windlass restart` the same checks.
 
 Dependencies that a machine lacks are resolved once with the user's pip configuration, and reach the machines through
 the cluster. Windlass itself never comes from a package index. Every machine runs the new release's `plugins check`

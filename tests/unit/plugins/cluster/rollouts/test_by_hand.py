@@ -17,9 +17,8 @@ from windlass_cluster.api import Api, running_release
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import restart
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.rollouts.machine import inspection, releases
+from windlass_cluster.rollouts.machine import by_hand, inspection, releases
 from windlass_cluster.rollouts.model import RolloutError
-from windlass_cluster.rollouts.upgrade import by_hand
 
 SIMULATING = replace(Cluster("sqlite", "hollow", 6443, "node1", "127.0.0.1", ""), auto_runtime=True)
 CONFLICT = "node node1 simulates its pods"

@@ -86,6 +86,13 @@ class SqliteStore:
         if self._committer is not None:
             return
         self._reader = await self._in_thread(self._open)
+        try:
+            await self._start_on_reader()
+        except BaseException:
+            await self._close_reader()
+            raise
+
+    async def _start_on_reader(self) -> None:
         self._cipher = await self._read(lambda reader: cipher_of(reader, self._path) or Cipher(""))
         self._inode = self._path.stat().st_ino
         self._revision = await self._read(database.last_revision)
@@ -110,14 +117,17 @@ class SqliteStore:
             committer = self._committer
             self._committer = None
             await committer.close()
-        if self._reader is not None:
-            reader = self._reader
-            self._reader = None
-            await self._in_thread(reader.close)
+        await self._close_reader()
         if self._descriptor is not None:
             os.close(self._descriptor)
             self._descriptor = None
         self._pool.shutdown()
+
+    async def _close_reader(self) -> None:
+        if self._reader is not None:
+            reader = self._reader
+            self._reader = None
+            await self._in_thread(reader.close)
 
     async def create(self, key: str, value: bytes, *, guard: Guard | None = None) -> int:
         """See `Store.create`."""

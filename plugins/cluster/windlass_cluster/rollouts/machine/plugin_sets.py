@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -13,6 +12,7 @@ from packaging.utils import parse_wheel_filename
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.config import load_config
 from windlass.config.cluster_plugins import Entry, read_entries
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError
 from windlass.files import make_directories, sync_directory, write_atomically
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
@@ -200,7 +200,8 @@ def _checked(host: Host, entries: Sequence[Entry]) -> list[Entry]:
     candidate = _file(host, "next")
     result = _file(host, "hooks")
     write_atomically(candidate, json.dumps(entries))
-    command = [sys.executable, "-P", "-m", f"{__package__}.inspection", str(result), host.cluster.config]
+    # In a command, `sys.executable` would find the current plugins before these.
+    command = [OWN_PYTHON, "-P", "-m", f"{__package__}.inspection", str(result), host.cluster.config]
     result.unlink(missing_ok=True)
     run_child(host, "`plugins check`", command, CHECK_SECONDS, candidate)
     if not result.exists():

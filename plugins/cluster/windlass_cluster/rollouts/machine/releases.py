@@ -1,7 +1,6 @@
 """What one machine does in `windlass restart --cluster` and in `windlass upgrade`."""
 
 import os
-import sys
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from importlib import metadata
@@ -11,6 +10,7 @@ from typing import Any
 from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
+from windlass.config.interpreter import OWN_PYTHON
 from windlass.version import __version__, commit
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.resolving.environments import Build, Environment, describe_environment, find_mismatch
@@ -153,5 +153,5 @@ def check_plugins(host: Host, title: str, *directories: Path, plugins: Path | No
     The file `plugins` replaces the machine's list of the cluster's plugins. Raises RolloutError.
     """
     search_path = os.pathsep.join(filter(None, (*map(str, directories), os.environ.get("PYTHONPATH"))))
-    command = ["env", f"PYTHONPATH={search_path}", sys.executable, "-P", "-m", INSPECTION]
+    command = ["env", f"PYTHONPATH={search_path}", OWN_PYTHON, "-P", "-m", INSPECTION]
     run_child(host, title, [*command, os.devnull, host.cluster.config], CHECK_SECONDS, plugins)

@@ -27,11 +27,11 @@ class Unit(ServiceInterface):
         self.settings, self.fragment = properties, fragment
 
     @dbus_property(access=PropertyAccess.READ)
-    def Description(self) -> s:  # noqa: F821
+    def Description(self) -> "s":  # noqa: F821, UP037
         return self.settings.get("Description", "Slice")
 
     @dbus_property(access=PropertyAccess.READ)
-    def FragmentPath(self) -> s:  # noqa: F821
+    def FragmentPath(self) -> "s":  # noqa: F821, UP037
         return self.fragment
 
 
@@ -62,7 +62,7 @@ class Systemd(ServiceInterface):
         return self.units[name]
 
     @method()
-    def StartTransientUnit(self, name: s, _mode: s, properties: a(sv), _aux: a(sa(sv))) -> o:  # noqa: F821
+    def StartTransientUnit(self, name: "s", _mode: "s", properties: "a(sv)", _aux: "a(sa(sv))") -> "o":  # noqa: F821, UP037
         if self.denies:
             raise DBusError("org.freedesktop.DBus.Error.AccessDenied", "Access denied")
         if name in self.units and self.units[name].fragment:
@@ -73,17 +73,17 @@ class Systemd(ServiceInterface):
         return f"{MANAGER_PATH}/job/1"
 
     @method()
-    def SetUnitProperties(self, name: s, _runtime: b, properties: a(sv)):  # noqa: F821
+    def SetUnitProperties(self, name: "s", _runtime: "b", properties: "a(sv)"):  # noqa: F821, UP037
         self.loaded(name).settings |= {key: value.value for key, value in properties}
 
     @method()
-    def StopUnit(self, name: s, _mode: s) -> o:  # noqa: F821
+    def StopUnit(self, name: "s", _mode: "s") -> "o":  # noqa: F821, UP037
         self.loaded(name)
         self.stopping.append(name)
         return f"{MANAGER_PATH}/job/2"
 
     @method()
-    def GetJob(self, number: u) -> o:  # noqa: F821
+    def GetJob(self, number: "u") -> "o":  # noqa: F821, UP037
         if not self.stopping:
             raise DBusError(f"{SERVICE}.NoSuchJob", f"Job {number} does not exist.")
         name = self.stopping.pop()
@@ -92,7 +92,7 @@ class Systemd(ServiceInterface):
         return f"{MANAGER_PATH}/job/{number}"
 
     @method()
-    def GetUnit(self, name: s) -> o:  # noqa: F821
+    def GetUnit(self, name: "s") -> "o":  # noqa: F821, UP037
         path = f"{MANAGER_PATH}/unit/last"
         self.bus.unexport(path)
         self.bus.export(path, self.loaded(name))

@@ -37,7 +37,7 @@ class LoginManager(ServiceInterface):
         self.locked = asyncio.Event()
 
     @method()
-    def Inhibit(self, what: s, who: s, why: s, mode: s) -> h:  # noqa: F821
+    def Inhibit(self, what: "s", who: "s", why: "s", mode: "s") -> "h":  # noqa: F821, UP037
         self.asked.append((what, who, mode))
         ours, theirs = os.pipe()
         self.locks.append(ours)
@@ -46,11 +46,11 @@ class LoginManager(ServiceInterface):
         return theirs
 
     @dbus_property(access=PropertyAccess.READ)
-    def InhibitDelayMaxUSec(self) -> t:  # noqa: F821
+    def InhibitDelayMaxUSec(self) -> "t":  # noqa: F821, UP037
         return self.delay_seconds * 1_000_000
 
     @signal()
-    def PrepareForShutdown(self, beginning) -> b:  # noqa: F821
+    def PrepareForShutdown(self, beginning) -> "b":  # noqa: F821, UP037
         return beginning
 
     async def released(self, node):
@@ -75,7 +75,7 @@ class ServiceManager(ServiceInterface):
         self.login, self.drop_in = login, drop_in
 
     @method()
-    def KillUnit(self, unit: s, whom: s, number: i):  # noqa: F821
+    def KillUnit(self, unit: "s", whom: "s", number: "i"):  # noqa: F821, UP037
         assert (unit, whom, number) == ("systemd-logind.service", "main", 1)
         settings = configparser.ConfigParser()
         settings.read(self.drop_in)

@@ -102,11 +102,15 @@ def typed(context: NodeContext):
     return context
 
 
-def quoted(context: windlass.NodeContext):  # noqa: F821 - as with an import that only type checkers run
+def deferred(context: windlass.NodeContext):  # noqa: F821 - as with an import that only type checkers run
     return context
 
 
-@pytest.mark.parametrize("build", [typed, quoted])
+def quoted(context: "windlass.NodeContext"):  # noqa: F821, UP037
+    return context
+
+
+@pytest.mark.parametrize("build", [typed, deferred, quoted])
 def test_a_released_wrapper_can_change_or_copy_what_a_typed_builder_gets(build):
     registration = replace(DriverRegistration("mine", build), description="wrapped")
     changed = node_context()

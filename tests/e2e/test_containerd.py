@@ -2,6 +2,7 @@
 
 import os
 import re
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -124,9 +125,12 @@ def test_doctor_lists_the_handlers(node):
 
 
 def test_pods_return_after_down_and_up_with_another_runtime(node):
-    for node.runtime in ("containerd", "process"):
+    for node.runtime, name in (("containerd", "server"), ("process", "client")):
         node.down()
-        assert main_processes("server") == {}
+        assert main_processes(name) == {}
         node.up()
         import_busybox(node)
-        node.wait(lambda: main_processes("server"))
+        node.wait(partial(main_processes, name))
+    events = partial(node.kubectl, "get", "events", "--field-selector=involvedObject.name=server")
+    node.wait_said(events, "does not serve the handler crun")
+    assert main_processes("server") == {}

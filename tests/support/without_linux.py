@@ -110,6 +110,7 @@ def simulate(platform="darwin"):
     for module, pattern in LINUX_ONLY.items():
         for name in [name for name in vars(module) if re.fullmatch(pattern, name, re.VERBOSE)]:
             delattr(module, name)
+    os.process_cpu_count = os.cpu_count  # it has chosen sched_getaffinity
     sys.modules.pop("selectors", None)  # it has chosen epoll
     sys.modules["_scproxy"] = type(sys)("_scproxy")
     vars(sys.modules["_scproxy"]).update(_get_proxy_settings=dict, _get_proxies=dict)

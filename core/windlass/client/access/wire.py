@@ -9,7 +9,8 @@ import ssl
 import threading
 import weakref
 from collections import deque
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from urllib.parse import urlsplit
 
 from windlass.client.access.waiting import Waiter
@@ -25,6 +26,26 @@ MAX_LINE_BYTES = 1024 * 1024
 
 class ProtocolError(OSError):
     """The peer has sent something invalid, or has closed the connection too early."""
+
+
+def forget_tls_errors() -> None:
+    """Keep a socket's failure from also failing this thread's next call on another TLS connection.
+
+    With OpenSSL 3.4 or later, Python leaves that error in the thread's queue (CPython's issue 148594). `ssl` has no
+    function that empties the queue, but a new connection does.
+    """
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
+
+
+@contextmanager
+def _isolating_errors() -> Iterator[None]:
+    try:
+        yield
+    except BlockingIOError, ssl.SSLError:
+        raise
+    except OSError:
+        forget_tls_errors()
+        raise
 
 
 class Wire:
@@ -63,7 +84,7 @@ class Wire:
     def is_quiet(self) -> bool:
         """Return whether the connection is open, and has nothing to read or send."""
         try:
-            with self._lock:
+            with self._lock, _isolating_errors():
                 self._socket.recv(1)
         except BlockingIOError, ssl.SSLWantReadError:
             return not self._unread and not self._unsent
@@ -103,7 +124,7 @@ class Wire:
         await self._waiter.let_others_run()
         while True:
             try:
-                with self._lock:
+                with self._lock, _isolating_errors():
                     data = self._socket.recv(CHUNK_BYTES)
             except BlockingIOError, ssl.SSLWantReadError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=False)
@@ -128,7 +149,7 @@ class Wire:
 
     def _flush(self) -> bool:
         """Send as much as possible, and return whether that was all."""
-        with self._lock:
+        with self._lock, _isolating_errors():
             while self._unsent:
                 try:
                     count = self._socket.send(self._unsent[0])

@@ -25,6 +25,7 @@ from tests.support.features import Features, all_features
 from tests.support.processes import has_exited
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.cli.local.datadir import DataDir
+from windlass.client.access.wire import forget_tls_errors
 from windlass.client.transport import HttpTransport
 from windlass.testing.ports import free_port
 from windlass_cluster.cluster import Cluster, issue_identities
@@ -260,6 +261,7 @@ class ApiServer:
         return self.raw(head(method, path, {**fields, "Connection": "close", **headers}) + raw, user=user)
 
     def _reusing(self, data: bytes, user: str) -> Answer:
+        forget_tls_errors()
         with suppress(IndexError, ConnectionError, ssl.SSLError):  # none is idle, or the server has closed it
             return self._exchange(self._idle[user].pop(), data, user)
         return self._exchange(self.connect(user), data, user)

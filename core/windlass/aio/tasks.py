@@ -33,6 +33,9 @@ async def first(*work: Awaitable[Any]) -> set[int]:
     tasks = [asyncio.ensure_future(job) for job in work]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    except asyncio.CancelledError as error:
+        error.__traceback__ = None  # the frame of `wait` refers to the current task, which keeps this error
+        raise
     finally:
         for task in tasks:
             task.cancel()

@@ -1,7 +1,6 @@
 """A CRI runtime's images. CRI cannot import an archive, so that needs containerd and its program `ctr`."""
 
 import asyncio
-import os
 import platform
 import subprocess
 import tempfile
@@ -159,9 +158,10 @@ class Images:
             *options,
             "-",
         ]
-        os.lseek(file.fileno(), 0, os.SEEK_SET)  # a buffered `seek` may leave the descriptor where it is
         try:
-            subprocess.run(command, stdin=file, capture_output=True, timeout=TRANSFER_SECONDS, check=True)  # noqa: S603
+            # `ctr` gets an offset of its own: the buffer of `file` relies on where its descriptor is.
+            with Path(f"/proc/self/fd/{file.fileno()}").open("rb") as stdin:
+                subprocess.run(command, stdin=stdin, capture_output=True, timeout=TRANSFER_SECONDS, check=True)  # noqa: S603
         except subprocess.CalledProcessError as error:
             problem = error.stderr.decode(errors="replace").strip().rpartition("\n")[2].removeprefix("ctr: ")
             raise ArchiveError(f"containerd cannot import the archive: {problem}") from error

@@ -63,7 +63,7 @@ def test_a_command_writes_the_released_format_unless_memory_is_short(
 @pytest.mark.long
 async def test_a_server_holds_neither_a_large_key_table_nor_the_backup_in_memory(tmp_path, derivations):
     store = MemoryStore()
-    for number in range(128):
+    for number in range(512):
         await store.create(f"core/secrets/ns/{number}", os.urandom(64 << 10))
     tracemalloc.start()
     try:
@@ -71,10 +71,10 @@ async def test_a_server_holds_neither_a_large_key_table_nor_the_backup_in_memory
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert peak_bytes < 2 * MIB
+    assert peak_bytes < 4 * MIB
     assert derivations == [(2**14, 8, 5)]
     with files.open_backup(tmp_path / "file", lambda: "words") as (plain, _):
-        assert verify(plain).objects == 128
+        assert verify(plain).objects == 512
 
 
 async def test_a_repeated_attempt_has_another_key(tmp_path, monkeypatch):

@@ -157,14 +157,18 @@ def _take_over(
     known: Cluster, data_dir: DataDir, processes: ProcessTable, config_path: Path | None, *, dry_run: bool
 ) -> None:
     """Check an upgrade by hand. If that switches the plugins' wheels, the command starts again to load them."""
-    with closing(Api.of(known, data_dir)) as api:
-        running = running_release(known, api)
+    problem = "the API server does not respond"
+    try:
+        with closing(Api.of(known, data_dir)) as api:
+            running = running_release(known, api)
+    except OSError as error:
+        running, problem = "", f"a certificate in {data_dir.pki} is unusable ({error})"
     is_other_python = runs_other_python(processes)
     if not running:
         if dry_run:
-            raise ConfigError("cannot check the running work: the API server does not respond; see `windlass status`")
+            raise ConfigError(f"cannot check the running work: {problem}; see `windlass status`")
         if is_other_python:  # a restart may be the repair, so it continues
-            warn("the API server does not respond, so the running work is not checked against this release")
+            warn(f"{problem}, so the running work is not checked against this release")
         return
     if running == __version__ and not is_other_python and not dry_run:
         return

@@ -217,6 +217,14 @@ def test_no_agent_is_restarted_without_its_extra_runtime(data_dir, monkeypatch):
     assert "node n1 needs the extra runtime toy" in windlass(data_dir, "restart")
 
 
+@pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("cut off")], ids=["missing", "damaged"])
+def test_a_dry_run_of_a_restart_names_an_unusable_certificate(data_dir, monkeypatch, damage):
+    issue_identities(data_dir, CLUSTER)
+    damage(data_dir.pki / "admin.crt")
+    monkeypatch.setattr(ProcessTable, "supervisor_pid", lambda _self: os.getpid())
+    assert f"a certificate in {data_dir.pki} is unusable" in windlass(data_dir, "restart", "--dry-run")
+
+
 def test_the_foreground_process_of_a_systemd_unit_does_not_block_a_change(data_dir, monkeypatch):
     changed = []
 

@@ -31,6 +31,7 @@ OBJECT = "O"
 PUT = "P"
 DELETE = "D"
 END = "E"
+GZIP_WBITS = 16 + zlib.MAX_WBITS
 MAX_LINE_BYTES = 64 << 10
 COMPRESSION = 3
 SAVED_PREFIX = "windlass.dev/savedfiles/_/"
@@ -74,7 +75,9 @@ class BackupWriter:
 
     def __init__(self, file: Output, made: str) -> None:
         self._made = made
-        self._gzip = gzip.GzipFile(fileobj=file, mode="wb", compresslevel=COMPRESSION, mtime=0)
+        self._file = file
+        # `GzipFile` would buffer 512 KiB, of which the encryption makes several copies.
+        self._compressor = zlib.compressobj(COMPRESSION, wbits=GZIP_WBITS)
         self._sha = hashlib.sha256()
         self._objects = self._changes = 0
         self._parts = 0
@@ -101,19 +104,16 @@ class BackupWriter:
         """Append the trailer and finish the compression; the file itself stays open."""
         counts = {"objects": self._objects, "changes": self._changes, "revision": revision}
         self._line({"t": END, **counts, "sha256": self._sha.hexdigest()})
-        self._gzip.close()
+        self._file.write(self._compressor.flush())
         return Summary(self._made, self._objects, self._changes - self._parts, revision)
-
-    def close(self) -> None:
-        """Stop writing. Unless `end` was called, the file is not a valid backup."""
-        self._gzip.close()
 
     def _line(self, fields: dict[str, Any]) -> None:
         self._put(orjson.dumps(fields) + b"\n")
 
     def _put(self, data: bytes) -> None:
         self._sha.update(data)
-        self._gzip.write(data)
+        if compressed := self._compressor.compress(data):
+            self._file.write(compressed)
 
 
 class BackupReader:

@@ -9,7 +9,7 @@ therefore derived from the time, at a rate that no store keeps up with.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import aclosing, closing, suppress
+from contextlib import aclosing, suppress
 from functools import partial
 from itertools import batched, islice
 from typing import IO
@@ -76,13 +76,13 @@ async def write_backup(
     def is_wanted(key: str) -> bool:
         return key != IDENTITY and not key.startswith(omitted)
 
-    with closing(BackupWriter(output, rfc3339(clock.now()))) as writer:
-        start = await _write_objects(store, writer, is_wanted)
-        until = await store.barrier()
-        if until > start:
-            await _write_changes(store, writer, start, until, is_wanted)
-        await _in_thread(partial(writer.write_saved, saved))
-        return await _in_thread(partial(writer.end, max(start, until)))
+    writer = BackupWriter(output, rfc3339(clock.now()))
+    start = await _write_objects(store, writer, is_wanted)
+    until = await store.barrier()
+    if until > start:
+        await _write_changes(store, writer, start, until, is_wanted)
+    await _in_thread(partial(writer.write_saved, saved))
+    return await _in_thread(partial(writer.end, max(start, until)))
 
 
 async def _write_objects(store: Store, writer: BackupWriter, is_wanted: Callable[[str], bool]) -> int:

@@ -71,7 +71,7 @@ async def test_a_server_holds_neither_a_large_key_table_nor_the_backup_in_memory
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert peak_bytes < 4 * MIB
+    assert peak_bytes < 2 * MIB
     assert derivations == [(2**14, 8, 5)]
     with files.open_backup(tmp_path / "file", lambda: "words") as (plain, _):
         assert verify(plain).objects == 512

@@ -1,6 +1,6 @@
 """Describe what programs and users can depend on: names, signatures, hooks, plugins, commands and settings.
 
-At a release, `python -m tests.meta.public_surface` adds the release's surface to `public_surface.json`. An entry
+At a release, `python -m tests.meta.public_surface` replaces `public_surface.json` with its surface. An entry
 maps a name to None, or to its parameters: `name` is required, `name=` is optional, `*` starts the keyword-only ones.
 """
 
@@ -22,6 +22,7 @@ import pluggy
 from windlass.signatures import signature_of
 
 RECORD = Path(__file__).with_suffix(".json")
+REMOVED = RECORD.with_name("removed.txt")
 PACKAGES = [f"windlass.{name}" for name in ("plugin.interfaces", "plugin.hostfs", "testing.conformance", "objects")]
 PACKAGES += ["windlass_kinds.objects", "windlass_hostlib.hostnet"]
 MODULES = ["kinds", "client", "apis.resources", "commands", "documents", "operators", "plugin.reports", "typed"]
@@ -234,4 +235,4 @@ def write(entries):
 if __name__ == "__main__":
     checkout = Path(__file__).parents[2]
     public_names = importable_names() | typed_names() | shown_imports(checkout) | documented_names(checkout)
-    write(json.loads(RECORD.read_text()) | surface(public_names))
+    write(surface(public_names))

@@ -24,7 +24,6 @@ def test_type_checkers_find_every_released_public_module():
     """They run no finder, so a former name needs a stub. They also ignore a package without `py.typed`."""
     surface = json.loads(Path(__file__).with_name("public_surface.json").read_text())
     modules = {key.removeprefix("import ").partition(":")[0] for key in surface if key.startswith("import ")}
-    assert "windlass.objects.pods" in modules
     for module in modules:
         package, *parts = module.split(".")
         root = Path(find_spec(package).origin).parent

@@ -1,7 +1,8 @@
-"""Everything that a release made public still exists and can be called as before. Additions are allowed."""
+"""What the last release made public can be called as before, unless removed.txt lists it. Additions are allowed."""
 
 import json
 import re
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import pytest
@@ -13,25 +14,7 @@ from windlass.plugin.isolation.contracts import KINDS
 from windlass.plugin.loading.contract import COMPLETE_DRIVERS
 
 ROOT = Path(__file__).parents[2]
-MOVED = {
-    "registration windlass-auth register_authenticators oidc": "registration windlass-auth-oidc register_authenticators oidc",
-    "registration windlass-admission register_admission_plugins ValidatingAdmissionPolicy": (
-        "registration windlass-extensions-policies register_admission_plugins ValidatingAdmissionPolicy"
-    ),
-    "registration windlass-apps register_commands why": "registration windlass-diagnosis register_commands why",
-    "registration windlass-scheduler-framework register_commands replay": (
-        "registration windlass-replay register_commands replay"
-    ),
-    **{
-        f"registration windlass-controllers register_controllers {name}": (
-            f"registration windlass-garbage-collection register_controllers {name}"
-        )
-        for name in ("garbagecollector", "namespace")
-    },
-}
-"""Registrations that moved to another built-in plugin. `disabled` and `replaces` name them as before."""
-KIND_OWNER = re.compile(r"windlass-[\w-]+(?= register_kinds )")
-RECORDED = {MOVED.get(key, key): value for key, value in json.loads(public_surface.RECORD.read_text()).items()}
+RECORDED = json.loads(public_surface.RECORD.read_text())
 
 
 def is_compatible(old, new):
@@ -71,13 +54,19 @@ def test_the_comparison_accepts_only_compatible_changes(new, compatible):
     assert is_compatible("a b= * c=", new) is compatible
 
 
+def covered_by(pattern, keys):
+    return {key for key in keys if fnmatchcase(key, pattern) or fnmatchcase(key, f"{pattern}[. =]*")}
+
+
 def test_nothing_recorded_is_lost():
+    """If a change is intended, add it to the changelog and to removed.txt."""
     names = {tuple(found.groups()) for key in RECORDED if (found := re.fullmatch(r"import ([\w.]+):(\w+)", key))}
     current = public_surface.surface(names)
-    # The kinds are spread over plugins that are all skipped when `windlass-kinds` is blocked.
-    current |= {KIND_OWNER.sub("windlass-kinds", key): value for key, value in current.items()}
-    assert sorted(RECORDED.keys() - current.keys()) == []
-    assert {key: (old, current[key]) for key, old in RECORDED.items() if not is_compatible(old, current[key])} == {}
+    broken = {key for key, old in RECORDED.items() if key not in current or not is_compatible(old, current[key])}
+    lines = public_surface.REMOVED.read_text().splitlines()
+    announced = {line: covered_by(line, broken) for line in lines if line and not line.startswith("#")}
+    assert sorted(broken.difference(*announced.values())) == []
+    assert [line for line, keys in announced.items() if not keys] == [], "removed.txt lists what has not changed"
 
 
 def test_a_release_records_every_name_that_its_manual_lists():

@@ -20,10 +20,10 @@ import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache
-from importlib import metadata
 from pathlib import Path
 
 from windlass.config.interpreter import ATTRIBUTE, OWN_PYTHON
+from windlass.distributions import installed_distributions
 from windlass.files import write_atomically
 
 WHEEL_SCRIPTS = ".scripts"
@@ -128,7 +128,7 @@ def _plugin_scripts(python: Path, paths: Sequence[str]) -> dict[str, Content]:
         for file in Path(path, WHEEL_SCRIPTS).glob("*"):
             launcher = f'#!/bin/sh\nexec {quoted} {shlex.quote(str(file))} "$@"\n'
             scripts[file.name] = launcher if _is_python_script(file) else file
-    for distribution in metadata.distributions(path=list(paths)):
+    for distribution in installed_distributions(paths):
         for entry in distribution.entry_points.select(group="console_scripts"):
             if entry.attr and "/" not in entry.name:
                 name = entry.attr.partition(".")[0]

@@ -16,6 +16,8 @@ from windlass.errors import PluginError
 from windlass.parts import PARTS
 
 SUFFIX = ".py"
+IGNORED_PREFIXES = ("_", ".", "#", "~")
+"""Private modules, hidden files, and editors' locks and backups."""
 WORLD_WRITABLE = 0o002
 
 
@@ -42,9 +44,14 @@ class PluginFile:
 
 
 def find_files(directories: Iterable[str]) -> list[PluginFile]:
-    """Return the plugins of these directories; missing directories are skipped."""
-    found = (path for directory in directories for path in sorted(Path(directory).absolute().glob(f"*{SUFFIX}")))
-    return [PluginFile(path) for path in found if not path.name.startswith("_")]
+    """Return the plugins of these directories, each once. Missing directories are skipped."""
+    found: dict[tuple[str, Path], PluginFile] = {}
+    for directory in directories:
+        for path in sorted(Path(directory).absolute().glob(f"*{SUFFIX}")):
+            if path.name.startswith(IGNORED_PREFIXES) or path.is_dir():
+                continue
+            found.setdefault((path.name, path.resolve()), PluginFile(path))
+    return list(found.values())
 
 
 def module_name(reference: str) -> str:

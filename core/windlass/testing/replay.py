@@ -1,13 +1,13 @@
 """Compare scheduling policies in a test, as `windlass replay` does."""
 
 from collections.abc import Mapping, Sequence
-from importlib import metadata
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 from windlass.apimachinery.types import Obj
 from windlass.config import PluginsConfig
+from windlass.distributions import installed_entry_points
 from windlass.errors import PluginError
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.traces import Workload
@@ -30,7 +30,7 @@ def compare_policies(  # noqa: PLR0913 - the command's options, each by keyword
     Only the built-in plugins and `plugins` (modules or installed names) are loaded. `config` has their sections by
     name. Raises PluginError if a plugin fails. It runs its own event loop, so call it from a test that is not `async`.
     """
-    found = metadata.entry_points(group="windlass.testing")  # core may not import an add-on
+    found = installed_entry_points("windlass.testing")  # core may not import an add-on
     if "compare-policies" not in found.names:
         raise PluginError("compare_policies needs the replay add-on; install the whole of Windlass, not only core/")
     entry_points = chosen_plugins(plugins)

@@ -8,6 +8,7 @@ from importlib import metadata
 from types import ModuleType
 
 from windlass.config import PluginsConfig
+from windlass.distributions import location_of
 from windlass.plugin import hookspecs
 from windlass.plugin.files import PluginFile
 from windlass.plugin.introspection import implementations
@@ -52,9 +53,7 @@ def import_plugins(
         first = records[record.name]
         if first is not record:
             first.is_safeguard |= record.is_safeguard
-            first.fail(
-                f"the name is claimed by {first.distribution} and by {record.distribution}", breaks_contract=True
-            )
+            first.fail(f"the name is claimed by {first.location} and by {record.location}", breaks_contract=True)
     drop_unsatisfied(records, modules)
     for name in config.required:
         records.setdefault(name, PluginRecord(name, "", "", "", reason="required, but not installed"))
@@ -140,10 +139,12 @@ def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatc
 def _record_of(source: Source) -> PluginRecord:
     """Return a record with what is known before the import."""
     if isinstance(source, PluginFile):
-        return PluginRecord(source.name, source.module, FILE, "-")
+        return PluginRecord(source.name, source.module, FILE, "-", location=source.module)
     if source.dist is None:
-        return PluginRecord(source.name, source.module, "unknown", "0")
-    record = PluginRecord(source.name, source.module, *_name_and_version(source.dist))
+        return PluginRecord(source.name, source.module, "unknown", "0", location=source.module)
+    record = PluginRecord(
+        source.name, source.module, *_name_and_version(source.dist), location=location_of(source.dist)
+    )
     mark_safeguard(record, source.dist)
     return record
 

@@ -36,8 +36,10 @@ def has_third_party_entry_points() -> bool:
         return False
     from importlib import metadata  # noqa: PLC0415 - see above
 
+    from windlass.distributions import installed_entry_points  # noqa: PLC0415 - see above
+
     own = set(metadata.distribution(PROJECT).entry_points)
-    return not own.issuperset(metadata.entry_points(group=PROJECT))
+    return not own.issuperset(installed_entry_points(PROJECT))
 
 
 def _is_path_plain() -> bool:
@@ -51,9 +53,8 @@ def _metadata_folders() -> Iterator[str]:
     for entry in sys.path:
         with suppress(OSError):
             names = os.listdir(entry or ".")  # noqa: PTH208 - a Path for each file would take longer than the rest
-            yield from (
-                f"{entry or '.'}/{name}" for name in names if name.lower().endswith((".dist-info", ".egg-info"))
-            )
+            folders = (name for name in names if name.lower().endswith((".dist-info", ".egg-info")))
+            yield from (f"{entry or '.'}/{name}" for name in folders if name[0].isalnum())
 
 
 def _is_own(folder: str) -> bool:

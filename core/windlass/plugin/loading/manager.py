@@ -13,12 +13,12 @@ Callers name a hook by its spec, so that mypy checks the name, the arguments and
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from importlib import metadata
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from windlass.config import PluginsConfig
 from windlass.config.cluster_plugins import extend_path, read_entries
+from windlass.distributions import installed_entry_points
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
@@ -82,7 +82,7 @@ class PluginManager:
         """Load the given plugins, by default every entry point and plugin file. Failures are raised by `check`."""
         if sources is None:
             extend_path()
-            sources = [*metadata.entry_points(group=GROUP), *find_files(self.config.directories)]
+            sources = [*installed_entry_points(GROUP), *find_files(self.config.directories)]
         self.records, self._modules = import_plugins(sources, self.config, self._dispatcher, probe=self._probes_imports)
         for name in register_modules(self._dispatcher, self.records, self._modules):
             del self._modules[name]
@@ -257,7 +257,8 @@ class PluginManager:
                 )
                 self.records[owned.owner].fail(reason, breaks_contract=True)
                 if self.config.on_contract_error == "fail":
-                    raise PluginError(f"{reason}; block one of them ([plugins] blocked = [...])")
+                    paths = " and ".join(self.records[one.owner].location for one in (first, owned))
+                    raise PluginError(f"{reason}, from {paths}; block one of them ([plugins] blocked = [...])")
         return by_name
 
     def build(self, hook: Callable[[], Sequence[Any]], owned: Owned[Any], services: Mapping[str, Any]) -> Any:

@@ -17,6 +17,7 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name
 from packaging.version import InvalidVersion
 
+from windlass.distributions import installed_distributions
 from windlass.errors import PluginError
 from windlass.plugin.files import PluginFile
 from windlass.plugin.loading.entry_points import PROJECT
@@ -95,7 +96,7 @@ class Need:
 def read_packages(path: Iterable[str], files: Iterable[PluginFile] = ()) -> dict[str, Package]:
     """Return the distributions on a module path, of which the first of each name counts, and the plugin files."""
     packages: dict[str, Package] = {}
-    for distribution in metadata.distributions(path=list(path)):
+    for distribution in installed_distributions(path):
         with suppress(OSError, ValueError, TypeError, AttributeError):  # an installer has left it incomplete
             package = _package_of(distribution)
             packages.setdefault(package.name, package)

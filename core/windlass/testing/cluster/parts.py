@@ -25,6 +25,7 @@ from windlass.client.client import Client
 from windlass.client.transport import HttpRequest, HttpResponse, InProcessTransport, Transport
 from windlass.clock import Clock, SystemClock
 from windlass.config import PluginsConfig
+from windlass.distributions import installed_entry_points
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.manager.main import ManagerOptions, build_manager
 from windlass.manager.schedulers import build_schedulers
@@ -93,7 +94,7 @@ def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoi
             name = item.__name__.removesuffix(".plugin").replace("_", "-").replace(".", "-")
             chosen.append(metadata.EntryPoint(name, item.__name__, GROUP))
             continue
-        found = metadata.entry_points(group=GROUP, name=item)
+        found = installed_entry_points(GROUP).select(name=item)
         if not found:
             raise PluginError(f"no plugin named {item!r} is installed; give a module, or pip install its distribution")
         chosen += found

@@ -4,7 +4,6 @@ import re
 import sys
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from importlib import metadata
 from typing import Any
 
 from packaging import tags
@@ -13,6 +12,8 @@ from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import InvalidName, canonicalize_name, parse_wheel_filename
 from packaging.version import InvalidVersion, Version
+
+from windlass.distributions import installed_distributions
 
 Environment = Mapping[str, Any]
 """The result of `describe_environment`."""
@@ -24,7 +25,7 @@ def describe_environment(path: Iterable[str] | None = None) -> dict[str, Any]:
     """Return this interpreter's markers and wheel tags, and the distributions on `path` or `sys.path`, as JSON."""
     supported = list(tags.sys_tags())
     distributions: dict[str, str] = {}
-    for distribution in metadata.distributions(path=list(sys.path if path is None else path)):
+    for distribution in installed_distributions(sys.path if path is None else path):
         fields = distribution.metadata.json
         with suppress(InvalidName, InvalidVersion):
             version = Version(str(fields.get("version")))

@@ -3,7 +3,9 @@
 import pytest
 
 from windlass.config import PLUGINS_VARIABLE, PluginsConfig, load_config
+from windlass.errors import PluginError
 from windlass.plugin import hookspecs
+from windlass.plugin.files import PluginFile, find_files
 from windlass.plugin.loading.manager import PluginManager, PluginState
 
 TOY = """
@@ -42,6 +44,30 @@ def test_a_file_is_a_plugin_under_its_name(written, tmp_path):
     assert manager.drivers(hookspecs.register_runtimes)["toy"].owner == "toy-runtime"
     assert manager.owner_of("windlass_plugin_file_toy_runtime") == "toy-runtime"
     assert not [name for name in manager.records if "not" in name]
+
+
+@pytest.mark.parametrize("name", ["._toy.py", ".#toy.py", ".toy.py", "#toy.py", "~$toy.py", "toy.py~", "#toy.py#"])
+def test_hidden_files_and_those_of_editors_are_ignored(written, tmp_path, name):
+    written(name)
+    (tmp_path / "folder.py").mkdir()
+    assert find_files([tmp_path]) == []
+
+
+def test_a_directory_that_is_given_twice_counts_once(written, tmp_path):
+    path = written("toy.py")
+    (tmp_path / "link").symlink_to(tmp_path)
+    assert find_files([tmp_path, tmp_path, tmp_path / "link"]) == [PluginFile(path)]
+
+
+def test_a_clash_gives_both_paths(written, tmp_path):
+    (tmp_path / "other").mkdir()
+    first = written("toy.py")
+    second = written("other/toy.py")
+    record = loaded(tmp_path, second.parent).records["toy"]
+    assert record.reason == f"the name is claimed by {first} and by {second}"
+    copy = written("toy copy.py")
+    with pytest.raises(PluginError, match=f"from {first} and {copy}"):
+        loaded(tmp_path).drivers(hookspecs.register_runtimes)
 
 
 def test_a_file_named_as_a_module_of_python_clashes_with_nothing(written, tmp_path):

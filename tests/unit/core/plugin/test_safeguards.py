@@ -116,7 +116,7 @@ def test_with_metadata_from_before_the_group_every_built_in_plugin_stops_the_sta
 
 def test_a_safeguard_whose_name_is_taken_stops_the_start(distribution):
     sources = [*distribution("first", ["guard"], []), *distribution("second", ["guard"], ["guard"])]
-    with pytest.raises(PluginError, match="claimed by first and by second"):
+    with pytest.raises(PluginError, match=r"claimed by \S+first-1.dist-info and by \S+second-1.dist-info"):
         check_safeguards(records_of(sources, on_contract_error="skip"))
 
 

@@ -7,7 +7,6 @@ environment instead gets the rollout's checks here, and the wheels of the cluste
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
-from importlib import metadata
 from pathlib import Path
 
 from packaging.utils import canonicalize_name
@@ -16,6 +15,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import ProcessRecord, is_server
 from windlass.config.cluster_plugins import read_entries
 from windlass.config.interpreter import OWN_PYTHON
+from windlass.distributions import installed_distributions
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.version import __version__, commit, describe
 from windlass_cluster.cluster import Cluster
@@ -78,7 +78,7 @@ def _check_own_plugins(processes: ProcessTable) -> None:
 
 
 def _plugins_in(path: Iterable[str]) -> set[str]:
-    distributions = metadata.distributions(path=list(path))
+    distributions = installed_distributions(path)
     names = {canonicalize_name(one.name) for one in distributions if one.entry_points.select(group="windlass")}
     return {name for name in names if name != OWN_DISTRIBUTION}
 

@@ -3,7 +3,6 @@
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
-from importlib import metadata
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +10,7 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from windlass.config.interpreter import OWN_PYTHON
+from windlass.distributions import installed_distributions
 from windlass.version import __version__, commit
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.resolving.environments import Build, Environment, describe_environment, find_mismatch
@@ -129,8 +129,8 @@ def choose_build(builds: Sequence[Build], environment: Environment) -> Build:
 
 def check_dependents(site: Path, release: Path) -> None:
     """Raise RolloutError if a distribution that stays in `site` rejects the version of one in `release`."""
-    versions = {canonicalize_name(new.name): new.version for new in metadata.distributions(path=[str(release)])}
-    for installed in metadata.distributions(path=[str(site)]):
+    versions = {canonicalize_name(new.name): new.version for new in installed_distributions([str(release)])}
+    for installed in installed_distributions([str(site)]):
         if canonicalize_name(installed.name or "") in versions:
             continue
         for text in installed.requires or ():

@@ -11,7 +11,7 @@ from windlass.store import identity
 from windlass.store.sqlite import SqliteStore
 
 RELEASE = Path(__file__).parents[1] / "fixtures/0.1.0"
-LATER_RELEASE = RELEASE.with_name("2965eb88")
+LATER_RELEASE = RELEASE.with_name("0.1.0-last")
 """The last commit that was released as 0.1.0. Only its SQLite file is kept, because the stores' formats are the same."""
 RELEASE_0_3_0 = RELEASE.with_name("0.3.0")
 """Without the ZooKeeper snapshot, whose format is still that of 0.1.0."""

@@ -17,11 +17,11 @@ test test-% run-tests: export TMPDIR := /var/tmp
 endif
 
 REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour compose-sequences nodes csi devices claims)
-PARTS ?= test-repetitions test-upgrades test-automation test-earlier-releases test-apps test-simulation test-sequences test-accidents $(REFERENCE_PARTS) test-vm
+PARTS ?= test-repetitions test-upgrades test-automation test-apps test-simulation test-sequences test-accidents $(REFERENCE_PARTS) test-vm
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
-.PHONY: test-automation test-earlier-releases test-apps test-simulation test-sequences test-accidents test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
+.PHONY: test-automation test-apps test-simulation test-sequences test-accidents test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
@@ -89,9 +89,6 @@ test-upgrades: setup-long setup-reference
 
 test-automation: setup-long
 	$(BIN)/pytest tests/reference/automation $(ARGS)
-
-test-earlier-releases: setup-long
-	$(BIN)/python -m tests.reference.releases --jobs $(JOBS) $(ARGS)
 
 test-apps: setup-long build/apps/root.tar build/apps/kubespawner/installed build/apps/torch python-addons
 	@.ci/setup apps

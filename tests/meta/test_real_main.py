@@ -10,7 +10,6 @@ from tests.support.repository import ROOT
 EXEMPT = {
     Path(__file__).resolve(),
     ROOT / "tests/support/command_line.py",
-    ROOT / "tests/reference/releases/release.py",
 }
 BYPASSES = {
     r"click\.testing": "from click.testing import CliRunner",

@@ -1,4 +1,4 @@
-"""Runs the scripts against a cluster of one release, in a network namespace of its own."""
+"""Runs the scripts against a cluster in a network namespace of its own."""
 
 import os
 import subprocess
@@ -23,7 +23,6 @@ class Outcome:
     exit_code: int
     observations: list[str]
     messages: str
-    """Standard error, which has names and times, and is not compared."""
 
 
 class Release:
@@ -56,7 +55,7 @@ class Release:
                 self._windlass("down", "--purge", "--yes", "--grace=0")
 
     def _windlass(self, *arguments):
-        """Run the command by its path. If it is broken, a search of the PATH could find another release's."""
+        """Run the command by its path. If it is broken, a search of the PATH could find another installation."""
         outcome = self._run([self._command, *arguments], self._directory / arguments[0])
         assert outcome.exit_code == 0, outcome.messages
 

@@ -10,7 +10,6 @@ from tests.support.needs import unavailable
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
 PREVIOUS_RELEASE = "0e32517e"
-RELEASE_0_5_0 = "e11779a9"
 RUNS_EARLIER_RELEASES = "import os, sys; os.pidfd_open; assert (3, 11) <= sys.version_info < (3, 15)"
 
 

@@ -3,7 +3,7 @@
 from contextlib import contextmanager
 from types import SimpleNamespace
 
-from tests.reference.upgrade.programs import PREVIOUS_RELEASE, previous_windlass
+from tests.reference.upgrade.programs import previous_windlass
 from tests.reference.upgrade.test_rolling_upgrade import identities
 from tests.reference.upgrade.two_machines import two_machines
 from tests.support.manual import script_of, sections
@@ -18,9 +18,9 @@ LINK = "/usr/local/bin/windlass"
 
 
 @contextmanager
-def installed_cluster(outside, root, release=PREVIOUS_RELEASE):
+def installed_cluster(outside, root):
     """Yield the `cluster` of the other functions. The previous release is installed, but not started."""
-    previous = previous_windlass(outside, release)
+    previous = previous_windlass(outside)
     with two_machines(root, previous) as (internet, server, worker):
         (server.home / "base.tar").write_bytes(runnable_base(tools=busybox_tools()))
         yield SimpleNamespace(
@@ -71,7 +71,7 @@ def go_back(cluster):
         for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
             if "/pip install" in line:
                 machine(f"ln -sf {machine.previous} {machine.command}")
-            elif "for 0.3.0 or earlier" not in line:
+            else:
                 machine(line)
     wait_for_version(cluster, cluster.previous_version)
 

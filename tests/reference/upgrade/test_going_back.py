@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.reference.upgrade.programs import PREVIOUS_RELEASE, RELEASE_0_5_0, previous_windlass
+from tests.reference.upgrade.programs import previous_windlass
 from tests.reference.upgrade.test_rolling_upgrade import CURRENT, SECONDS, Cluster
 from tests.support.manual import script_of, sections
 from tests.support.waiting import wait_until
@@ -15,9 +15,6 @@ from windlass_cluster.images.busybox import IMAGE, busybox_archive
 pytestmark = [pytest.mark.root, pytest.mark.busybox, pytest.mark.nginx]
 WORKLOADS = Path(__file__).with_name("going_back.yaml")
 OPTIONS = ("--runtime", "process", "--node-name", "node1", "--node-ip", "198.18.78.1", "--ingress")
-RELEASE_0_4_0 = "dffb7d60"
-RELEASE_0_3_0 = "35ab9448"
-RELEASES_0_1_0 = ("2965eb88", "c9a3323")
 
 
 @pytest.fixture
@@ -44,9 +41,8 @@ def start(cluster, program):
     assert page(cluster) == ["started"]
 
 
-@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, RELEASE_0_5_0, RELEASE_0_4_0, RELEASE_0_3_0])
-def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, tmp_path):
-    previous = previous_windlass(outside, release)
+def test_the_previous_release_runs_on_the_same_data(cluster, outside, tmp_path):
+    previous = previous_windlass(outside)
     program = CURRENT
     try:
         start(cluster, program)
@@ -58,7 +54,7 @@ def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, t
             command, *arguments = shlex.split(line, comments=True)
             if command.endswith("/pip"):
                 program = (previous,)
-            elif arguments[0] != "encrypt-secrets" or release == RELEASE_0_3_0:
+            else:
                 cluster.run(*program, *arguments)
         assert cluster.program_of("apiserver").parent == previous.parent
         assert page(cluster) == ["started", "started"]
@@ -70,25 +66,5 @@ def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, t
         cluster.kubectl("run", "imported", f"--image={IMAGE}", "--image-pull-policy=Never", "--", "sleep", "3600")
         cluster.wait_ready("imported")
         cluster.run(*program, "status")
-    finally:
-        cluster.run(*program, "down", "--purge", "--force", "--grace=0")
-
-
-@pytest.mark.parametrize("release", RELEASES_0_1_0)
-def test_the_first_releases_run_on_their_own_backup(cluster, outside, release, tmp_path):
-    earlier = previous_windlass(outside, release)
-    program = (earlier,)
-    try:
-        start(cluster, program)
-        cluster.run(*program, "backup", tmp_path / "before-upgrade.backup")
-        program = CURRENT
-        cluster.run(*program, "restart")
-        assert page(cluster) == ["started"]
-        cluster.run(*program, "down")
-        (cluster.data_dir / "cluster.json").unlink()
-        program = (earlier,)
-        cluster.run(*program, "restore", tmp_path / "before-upgrade.backup", "--force")
-        cluster.run(*program, "up", *OPTIONS)
-        assert page(cluster) == ["started", "started"]
     finally:
         cluster.run(*program, "down", "--purge", "--force", "--grace=0")

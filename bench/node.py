@@ -51,7 +51,7 @@ from tests.reference.node.nodes import KUBERNETES, RUNTIMES, node
 from tests.reference.node.real_node import MAX_PODS
 from tests.reference.servers import _program
 from windlass.client.kubeconfig import load_kubeconfig
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.plugin.hostfs.privileges import Ability, can, lacking
 
 PODS = "/api/v1/namespaces/default/pods"

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from urllib.parse import parse_qsl
 
 from tests.reference.session import MERGE
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 
 NS = "/api/v1/namespaces/ns"
 NODES, PODS, CLAIMS = "/api/v1/nodes", f"{NS}/pods", f"{NS}/persistentvolumeclaims"

@@ -13,8 +13,10 @@ from pathlib import Path
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from windlass.client.asgi import InProcessTransport
 from windlass.client.kubeconfig import load_kubeconfig
-from windlass.client.transport import HttpRequest, HttpTransport, InProcessTransport
+from windlass.client.messages import HttpRequest
+from windlass.client.transport import HttpTransport
 from windlass.errors import RequestTimeoutError, UnavailableError
 from windlass.testing.cluster import ApiFaults, ClusterOptions
 from windlass.testing.cluster.identities import Identities

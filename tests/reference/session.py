@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl
 import orjson
 
 from tests.reference.seeds import NAMESPACE, edited, kinds
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.errors import RequestTimeoutError
 
 WAIT_SECONDS = 60

@@ -11,7 +11,8 @@ from tests.support.waiting import eventually
 from windlass.apiserver import composition, lifespan
 from windlass.apiserver.options import ServerOptions
 from windlass.auth.pki import CertificateAuthority
-from windlass.client.transport import HttpRequest, InProcessTransport
+from windlass.client.asgi import InProcessTransport
+from windlass.client.messages import HttpRequest
 from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.plugin.loading.manager import PluginManager

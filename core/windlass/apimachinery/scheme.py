@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Protocol
 
 from windlass.apimachinery.names import validate_dns1123_subdomain
-from windlass.apimachinery.resource import Resource as Resource  # noqa: PLC0414 - imported from here too
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.errors import FieldError, PluginError
 

@@ -2,8 +2,9 @@
 
 from typing import Any
 
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.schema import ObjectSchema
-from windlass.apimachinery.scheme import KindDefinition, Resource, Strategy
+from windlass.apimachinery.scheme import KindDefinition, Strategy
 
 
 def builtin_kind(resource: Resource, schema: type[ObjectSchema], strategy: Strategy, **options: Any) -> KindDefinition:

@@ -9,7 +9,8 @@ from windlass.api.http.response import Stream
 from windlass.api.resources.endpoints import RawResource, RawSubresource, Virtual
 from windlass.api.resources.plugin_handlers import PluginHandlers
 from windlass.apimachinery.names import validate_dns1123_label
-from windlass.apimachinery.scheme import KindDefinition, Resource
+from windlass.apimachinery.resource import Resource
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.subresources import GENERIC, Description
 from windlass.apiserver.context import Server
 from windlass.apiserver.extensions import Extensions

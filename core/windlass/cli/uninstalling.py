@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from packaging.utils import canonicalize_name
 
 from windlass.apimachinery.meta import annotations_of, key_of
-from windlass.apimachinery.scheme import KindDefinition, Resource
+from windlass.apimachinery.resource import Resource
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn

@@ -21,13 +21,13 @@ from windlass import lazy_names
 if TYPE_CHECKING:
     from windlass.client.asgi import InProcessTransport
     from windlass.client.channels import Channels, can_open_channels, open_channels, receive_output
-    from windlass.client.client import Client, Fence, WatchEvent, error_of, list_pages
+    from windlass.client.client import Client, Fence, WatchEvent, list_pages
     from windlass.client.discovery import DiscoveredResource, ServedResources, discover
     from windlass.client.failover import Failover
     from windlass.client.informer import Informer, InformerFactory
     from windlass.client.keyed import KeyedLoop, own_key, split_key
     from windlass.client.kubeconfig import load_kubeconfig
-    from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, Transport, response_of
+    from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, Transport, error_of, response_of
     from windlass.client.reconcile import reconcile_loop
     from windlass.client.recorder import EventRecorder
     from windlass.client.transport import HttpTransport

@@ -18,9 +18,7 @@ from windlass.apimachinery.decoding.nulls import drop_nulls
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.status import from_status
 from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
-from windlass.client.messages import HttpRequest, HttpResponse, Transport
-from windlass.client.messages import error_of as error_of  # noqa: PLC0414 - imported from here too
-from windlass.client.messages import path_of as path_of  # noqa: PLC0414
+from windlass.client.messages import HttpRequest, HttpResponse, Transport, error_of, path_of
 from windlass.errors import ApiError, UnavailableError
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import hashlib
 import orjson
 
 from windlass.aio import within
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.client.client import Client
 from windlass.clock import Clock

@@ -7,7 +7,7 @@ from typing import Any
 
 import orjson
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apis.resources import APISERVICES, CUSTOMRESOURCEDEFINITIONS
 from windlass.client.client import Client
 from windlass.client.informer import InformerFactory

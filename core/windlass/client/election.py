@@ -22,7 +22,7 @@ from prometheus_client import Gauge
 
 from windlass.aio import within
 from windlass.apimachinery.meta import annotations_of
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.client.client import Client, Fence
 from windlass.client.transport import HttpTransport

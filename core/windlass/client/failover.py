@@ -17,7 +17,8 @@ from windlass.apis.resources import ENDPOINTSLICES
 from windlass.certificates import write_private
 from windlass.client.client import Client
 from windlass.client.informer import Informer
-from windlass.client.transport import HttpRequest, HttpTransport
+from windlass.client.messages import HttpRequest
+from windlass.client.transport import HttpTransport
 from windlass.clock import Clock
 from windlass.errors import ApiError
 from windlass.logs import get_logger

@@ -21,7 +21,7 @@ from windlass.aio import each, first, slices
 from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.label_index import Selection
 from windlass.apimachinery.meta import namespaced_name
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
 from windlass.boundary.callbacks import guarded_callback, guarded_index
 from windlass.client import request_metrics  # noqa: F401 - every process with an informer exports them

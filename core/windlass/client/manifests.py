@@ -17,8 +17,8 @@ import orjson
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.status import from_status
 from windlass.apimachinery.types import Obj
-from windlass.client.client import JSON, Client, error_of
-from windlass.client.messages import HttpRequest
+from windlass.client.client import JSON, Client
+from windlass.client.messages import HttpRequest, error_of
 from windlass.errors import ApiError, NotFoundError, WindlassError
 
 PATH = "/apis/windlass.dev/v1/manifests"

@@ -15,7 +15,7 @@ from typing import Any
 
 from prometheus_client import Counter
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.client.backoff import jittered
 from windlass.client.client import Client
 from windlass.clock import Clock, rfc3339, rfc3339_micro

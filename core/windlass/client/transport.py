@@ -25,13 +25,8 @@ from windlass.client.access.failures import lost, unreachable
 from windlass.client.access.light import CONNECT_SECONDS, REQUEST_SECONDS
 from windlass.client.access.options import AccessOptions, bearer
 from windlass.client.access.wire import keep_alive
-from windlass.client.asgi import InProcessTransport as InProcessTransport  # noqa: PLC0414 - imported from here too
 from windlass.client.in_flight import Flow, InFlight, flow_of
-from windlass.client.messages import HttpRequest as HttpRequest  # noqa: PLC0414 - part of the Transport protocol
-from windlass.client.messages import HttpResponse as HttpResponse  # noqa: PLC0414
-from windlass.client.messages import HttpStream as HttpStream  # noqa: PLC0414
-from windlass.client.messages import Transport as Transport  # noqa: PLC0414
-from windlass.client.messages import error_of
+from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, error_of
 from windlass.client.request_counts import NO_RESPONSE, REQUESTS
 from windlass.errors import ApiError, UnavailableError
 from windlass.parts import LOCAL_SERVERS, PARTS

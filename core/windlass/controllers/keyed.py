@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from typing import Any
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.client import Client, Informer, KeyedLoop
 from windlass.clock import Ages

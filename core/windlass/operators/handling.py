@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, cast
 
 from windlass.apimachinery.meta import new_controller_ref
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjView, OwnedT
 from windlass.errors import NotFoundError, WindlassError
 from windlass.plugin.interfaces.controller import ControllerContext

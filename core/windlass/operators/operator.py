@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Any, Generic
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjectT, ObjView
 from windlass.operators.handling import Handler, Handlers, Settings
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration

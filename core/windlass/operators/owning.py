@@ -1,7 +1,7 @@
 """Apply an object for its owner, without taking over one that belongs to a user or to another controller."""
 
 from windlass.apimachinery.meta import get_controller_of
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.client.client import Client
 from windlass.errors import NotFoundError, WindlassError

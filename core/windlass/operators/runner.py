@@ -12,7 +12,7 @@ from functools import partial
 from typing import NamedTuple
 
 from windlass.apimachinery.meta import OPERATOR_PREFIX, annotations_of, get_controller_of, is_being_deleted, labels_of
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.boundary.calls import CURRENT_CALL, Boundary, outside_plugin

@@ -9,14 +9,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
-from windlass.apimachinery.scheme import KindDefinition, Resource
+from windlass.apimachinery.resource import Resource
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.clock import Clock
 from windlass.plugin.interfaces.authn import Attributes, ObjectReader, UserInfo
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
-    from windlass.client.transport import Transport
+    from windlass.client.messages import Transport
 
 T = TypeVar("T")
 

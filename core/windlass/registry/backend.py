@@ -9,7 +9,8 @@ import orjson
 
 from windlass.admission.chain import AdmissionChain
 from windlass.aio.fairness import on_loop, spend
-from windlass.apimachinery.scheme import KindDefinition, Resource, Scheme, Strategy
+from windlass.apimachinery.resource import Resource
+from windlass.apimachinery.scheme import KindDefinition, Scheme, Strategy
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apimachinery.types import Obj
 from windlass.auth.chain import AuthorizerChain

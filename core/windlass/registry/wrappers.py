@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from windlass.apimachinery.scheme import KindDefinition, Resource
+from windlass.apimachinery.resource import Resource
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.plugin.apiserver import CommitWrapper
 
 

@@ -6,7 +6,7 @@ import re
 
 from tests.reference.cel.cases import FILES, SAMPLE, read_cases
 from tests.reference.cel.documents import GROUP, RULES, SHOW, batches, carrier, definition, verdicts_of
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 POLL_SECONDS, POLLS = 0.05, 1200

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 
 from tests.reference.node import observations
 from tests.reference.node.scenarios import NODE, POD
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 
 POLL_SECONDS = 0.5
 STDIN, STDOUT, STDERR, RESULT, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255

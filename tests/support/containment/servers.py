@@ -12,7 +12,7 @@ from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
 from windlass.auth.pki import CertificateAuthority
 from windlass.client import Client
-from windlass.client.transport import InProcessTransport
+from windlass.client.asgi import InProcessTransport
 from windlass.clock import SystemClock
 from windlass.manager.main import ManagerOptions, build_manager
 

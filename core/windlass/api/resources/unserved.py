@@ -1,7 +1,7 @@
 """Built-in resources that are not served, because their plugin is blocked or their kind is disabled."""
 
 from windlass.api.http.paths import PAGE_NOT_FOUND, ParsedPath
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apis import resources
 from windlass.errors import HIDDEN_OBJECTS, ErrorDetails, FieldError, NotFoundError
 from windlass.registry.backend import Backend

@@ -12,8 +12,9 @@ import click
 from windlass import Resource, WindlassError
 from windlass.apis.resources import NAMESPACES
 from windlass.cli.connection import connection_of
-from windlass.cli.toolkit.kinds import Kind, path_of
+from windlass.cli.toolkit.kinds import Kind
 from windlass.cli.toolkit.scope import Scope
+from windlass.client.messages import path_of
 
 TIMEOUT_SECONDS = 2.0
 METADATA_ONLY = {"Accept": "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"}

@@ -16,8 +16,9 @@ from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.client.access.waiting import BlockingClock
-from windlass.client.client import APPLY_PATCH, Client, path_of
+from windlass.client.client import APPLY_PATCH, Client
 from windlass.client.manifests import ObjectResult
+from windlass.client.messages import path_of
 from windlass.errors import ApiError, BadRequestError, ConflictError, NotFoundError
 from windlass.version import missing_kind_hint
 

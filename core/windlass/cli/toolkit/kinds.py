@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from windlass import Obj, Resource, WindlassError
-from windlass.client.messages import path_of as path_of  # noqa: PLC0414 - imported from here too
+from windlass.client.messages import path_of
 from windlass.version import missing_kind_hint
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

@@ -10,8 +10,9 @@ import orjson
 from windlass import Obj, Resource
 from windlass.apimachinery.types import ObjectT
 from windlass.cli.connection import Connection
-from windlass.cli.toolkit.kinds import Kinds, path_of
+from windlass.cli.toolkit.kinds import Kinds
 from windlass.cli.toolkit.targets import Target
+from windlass.client.messages import path_of
 
 if TYPE_CHECKING:
     from windlass.client import Client

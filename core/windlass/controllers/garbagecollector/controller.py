@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from windlass.aio import each, within
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.client import Informer, ServedResources, WorkQueue, list_pages, reconcile_loop

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from windlass.aio import every
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NAMESPACES, PODS
 from windlass.client import DiscoveredResource, KeyedLoop, ServedResources, own_key

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 
 ADMIN_GROUP = "system:masters"
 """The group whose members may do everything."""

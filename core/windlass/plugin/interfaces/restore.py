@@ -9,7 +9,7 @@ from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import NAMESPACES
 from windlass.plugin.interfaces.stored_objects import StoredObjects

@@ -42,7 +42,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from windlass.apimachinery.types import ObjView
 
 if TYPE_CHECKING:
-    from windlass.apimachinery.scheme import Resource
+    from windlass.apimachinery.resource import Resource
     from windlass.client.client import Client
     from windlass.client.informer import InformerFactory
     from windlass.clock import Clock

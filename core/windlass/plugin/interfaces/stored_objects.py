@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import orjson
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 
 

@@ -41,7 +41,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from windlass.apimachinery.types import Obj as Obj  # noqa: PLC0414 - released under this path too
+from windlass.apimachinery.types import Obj
 
 if TYPE_CHECKING:
     from windlass.client.client import Client

@@ -22,7 +22,7 @@ from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
 from windlass.aio.loops import new_event_loop
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjView
 from windlass.client.client import Client
 from windlass.client.kubeconfig import load_kubeconfig

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
 
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.testing.clock import FakeClock
 
 QUIET_SECONDS = 120.0

@@ -14,7 +14,7 @@ import yaml
 from windlass.apimachinery.meta import is_condition_true
 from windlass.apimachinery.parsing.manifests import split_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.client.client import Client

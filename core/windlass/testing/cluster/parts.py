@@ -21,8 +21,9 @@ from windlass.apimachinery.names import MANAGER_USER, NODE_LEASE_NAMESPACE
 from windlass.apis.resources import LEASES, NODES
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client
-from windlass.client.transport import HttpRequest, HttpResponse, InProcessTransport, Transport
+from windlass.client.messages import HttpRequest, HttpResponse, Transport
 from windlass.clock import Clock, SystemClock
 from windlass.config import PluginsConfig
 from windlass.distributions import installed_entry_points

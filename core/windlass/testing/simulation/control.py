@@ -11,8 +11,8 @@ from windlass.apimachinery.scheme import Scheme
 from windlass.apis.resources import LEASES
 from windlass.apiserver.app import build_server
 from windlass.apiserver.lifespan import prepare_store
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client, Fence
-from windlass.client.transport import InProcessTransport
 from windlass.config import PluginsConfig
 from windlass.errors import AlreadyExistsError, ApiError
 from windlass.manager.manager import LEASE_NAME, LEASE_NAMESPACE, Manager, ManagerConfig

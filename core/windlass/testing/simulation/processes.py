@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from random import Random
 
-from windlass.client.transport import HttpRequest, HttpResponse, HttpStream, Transport
+from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, Transport
 
 Before = Callable[[HttpRequest], Awaitable[None]]
 

@@ -17,7 +17,7 @@ import orjson
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import DEPLOYMENTS, JOBS, NODES, PODS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS
 from windlass.client.client import Client
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.errors import ApiError, WindlassError
 from windlass.testing.simulation.control import SimulatedCluster
 from windlass.testing.simulation.workloads import new_change, new_workload, unfinished

@@ -9,7 +9,8 @@ from dataclasses import fields
 from typing import Any
 
 from windlass.apimachinery.meta import deep_copy_json
-from windlass.apimachinery.scheme import KindDefinition, Resource
+from windlass.apimachinery.resource import Resource
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import ObjectReader

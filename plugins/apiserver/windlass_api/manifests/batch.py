@@ -25,10 +25,10 @@ from windlass.apimachinery.apply.batches import (
     warnings_in,
 )
 from windlass.apimachinery.parsing.manifests import Manifest
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
-from windlass.client.client import APPLY_PATCH, JSON, path_of
-from windlass.client.messages import HttpRequest, HttpResponse
+from windlass.client.client import APPLY_PATCH, JSON
+from windlass.client.messages import HttpRequest, HttpResponse, path_of
 from windlass.errors import (
     ApiError,
     BadRequestError,

@@ -5,8 +5,8 @@ from contextlib import suppress
 import orjson
 
 from windlass.apimachinery.types import Obj
-from windlass.client.client import JSON, path_of
-from windlass.client.messages import HttpRequest
+from windlass.client.client import JSON
+from windlass.client.messages import HttpRequest, path_of
 from windlass.errors import AlreadyExistsError, ForbiddenError, InvalidError
 from windlass.objects import annotations_of
 from windlass_api.manifests.members import DATA_KINDS, Member

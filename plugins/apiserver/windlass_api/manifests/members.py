@@ -4,10 +4,10 @@ from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import PODS, REPLICASETS
-from windlass.client.client import path_of
+from windlass.client.messages import path_of
 from windlass.errors import ApiError, ForbiddenError, NotFoundError
 from windlass_api.manifests.applyset import Identity
 from windlass_api.manifests.subrequests import Subrequests

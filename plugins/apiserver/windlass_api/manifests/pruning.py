@@ -9,11 +9,11 @@ import orjson
 from windlass.apimachinery.names import RETAINED
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.parsing.yamlparse import Position
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CONFIGMAPS
-from windlass.client.client import APPLY_PATCH, JSON, path_of
-from windlass.client.messages import HttpRequest
+from windlass.client.client import APPLY_PATCH, JSON
+from windlass.client.messages import HttpRequest, path_of
 from windlass.errors import ApiError, ConflictError, ForbiddenError, NotFoundError, RequestTimeoutError
 from windlass.objects import annotations_of, labels_of
 from windlass_api.manifests.applyset import (

@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 import orjson
 
 from windlass.apimachinery.types import Obj
-from windlass.client.client import APPLY_PATCH, MERGE_PATCH, path_of
-from windlass.client.messages import HttpRequest
+from windlass.client.client import APPLY_PATCH, MERGE_PATCH
+from windlass.client.messages import HttpRequest, path_of
 from windlass.errors import InvalidError
 from windlass.objects import labels_of
 from windlass_api.manifests.applyset import RECORD_MANAGER, RECORDS

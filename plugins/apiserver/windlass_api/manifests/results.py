@@ -5,8 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from windlass.apimachinery.parsing.manifests import Manifest
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.schema import AnyValue, Bool, Int, ListOf, ObjectSchema, Str
-from windlass.apimachinery.scheme import KindDefinition, Resource
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.status import to_status
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError, BadRequestError

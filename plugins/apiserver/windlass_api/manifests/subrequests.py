@@ -8,8 +8,7 @@ import orjson
 from windlass.api.http.request import ApiRequest
 from windlass.apimachinery.types import Obj
 from windlass.client.asgi import asgi_scope, call_application
-from windlass.client.client import error_of
-from windlass.client.messages import HttpRequest, HttpResponse
+from windlass.client.messages import HttpRequest, HttpResponse, error_of
 from windlass.errors import NotFoundError
 
 FORWARDED_HEADERS = ("user-agent", "windlass-fence")

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from windlass.aio.fairness import offload
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CLUSTERROLES, ROLES
 from windlass.auth.chain import AuthorizerChain

@@ -9,7 +9,7 @@ from copy import deepcopy
 from functools import partial
 
 from windlass.apimachinery.meta import labels_of
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjView
 from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, NAMESPACES, ROLEBINDINGS, ROLES, SERVICEACCOUNTS
 from windlass.objects import is_being_deleted

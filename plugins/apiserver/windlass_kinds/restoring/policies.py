@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjView
 from windlass.apis import resources
 from windlass.plugin.interfaces.restore import Restore

@@ -7,8 +7,8 @@ import click
 
 from windlass.apis.resources import NODES
 from windlass.cli.toolkit.command import selector_option
-from windlass.cli.toolkit.kinds import path_of
 from windlass.cli.toolkit.selection import select_named
+from windlass.client.messages import path_of
 from windlass.commands import Scope, scoped_command
 from windlass_cli.toolkit.completion import complete_nodes
 from windlass_cli.toolkit.each import for_each

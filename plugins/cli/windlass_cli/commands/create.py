@@ -13,7 +13,7 @@ from windlass.apis.resources import CONFIGMAPS, NAMESPACES, SECRETS
 from windlass.cli.kubectl.spelling import dry_run_note, dry_run_value
 from windlass.cli.toolkit.command import current_scope, given_namespace
 from windlass.cli.toolkit.documents import as_go_json, read_limited
-from windlass.cli.toolkit.kinds import path_of
+from windlass.client.messages import path_of
 from windlass.commands import scoped_command
 from windlass_cli.toolkit.inputs import read_data
 from windlass_cli.toolkit.options import AppGroup

@@ -7,7 +7,7 @@ import click
 from windlass import ApiError, ConflictError, WindlassError
 from windlass.apis.resources import NODES
 from windlass.cli.questions import confirm
-from windlass.cli.toolkit.kinds import path_of
+from windlass.client.messages import path_of
 from windlass.commands import Scope, scoped_command
 from windlass.objects import is_condition_true
 from windlass_cli.commands.cordon import select_nodes

@@ -13,10 +13,10 @@ import click
 from windlass import ApiError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS, SERVICES
 from windlass.cli.toolkit.command import report
-from windlass.cli.toolkit.kinds import path_of
 from windlass.cli.toolkit.targets import parse_target
 from windlass.client import Client
 from windlass.client.channels import Channels, check_channels, open_channels
+from windlass.client.messages import path_of
 from windlass.commands import Scope, Target, scoped_command
 from windlass_cli.toolkit.completion import complete_pod_owners
 from windlass_cli.toolkit.pods import running_pod

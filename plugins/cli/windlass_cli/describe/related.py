@@ -10,8 +10,8 @@ from typing import Any
 from windlass import ApiError, Obj, Resource
 from windlass.apimachinery.selectors import format_label_selector
 from windlass.apis.resources import EVENTS, PODS
-from windlass.cli.toolkit.kinds import path_of
 from windlass.cli.toolkit.tables import AS_TABLE, NONE
+from windlass.client.messages import path_of
 from windlass.commands import Scope
 from windlass_cli.describe.outline import Table
 

@@ -7,9 +7,9 @@ import click
 
 from windlass import ApiError, WindlassError
 from windlass.apis.resources import NODES
-from windlass.cli.toolkit.kinds import path_of
 from windlass.cli.toolkit.streams import checked_stream, whole_lines
 from windlass.client import Client, HttpRequest
+from windlass.client.messages import path_of
 from windlass_cli.logs.following import RETRY_SECONDS
 from windlass_cli.logs.printer import Printer
 

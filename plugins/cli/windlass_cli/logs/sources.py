@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.apis.resources import PODS
-from windlass.cli.toolkit.kinds import path_of
+from windlass.client.messages import path_of
 from windlass_cli.toolkit.pods import container_names, container_statuses, default_container
 
 

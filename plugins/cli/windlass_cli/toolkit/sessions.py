@@ -22,10 +22,10 @@ import orjson
 from windlass import Obj, ObjView, WindlassError
 from windlass.apimachinery.channels import CLOSE
 from windlass.apis.resources import PODS
-from windlass.cli.toolkit.kinds import path_of
 from windlass.client import Client, HttpResponse, error_of, receive_output
 from windlass.client.access.waiting import complete
 from windlass.client.channels import Channels, open_channels
+from windlass.client.messages import path_of
 from windlass.commands import Scope, unfiltered_output
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)

@@ -14,7 +14,7 @@ from windlass.apimachinery.meta import is_ready, labels_of
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES
 from windlass.client import Client
-from windlass.client.client import path_of
+from windlass.client.messages import path_of
 from windlass.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError, WindlassError
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.model import Change, File, Phase, Plugin, Progress, Report, Rollout, RolloutError, State

@@ -3,7 +3,7 @@
 import pytest
 
 from windlass import ApiError
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 
 SERVICE = {"name": "hooks", "namespace": "tools"}
 MARKED = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "marked", "labels": {"hook": "yes"}}}

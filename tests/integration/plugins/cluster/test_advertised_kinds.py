@@ -10,8 +10,8 @@ from tests.support.api_server import serving
 from tests.support.waiting import eventually
 from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, NODES
 from windlass.client import Client
+from windlass.client.asgi import InProcessTransport
 from windlass.client.discovery import discover
-from windlass.client.transport import InProcessTransport
 from windlass.errors import ApiError, ForbiddenError
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.client import Rollouts

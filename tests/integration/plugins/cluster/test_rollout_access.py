@@ -8,7 +8,7 @@ from tests.support.api_server import serving
 from tests.support.waiting import eventually
 from windlass.apis.resources import CLUSTERROLEBINDINGS, CUSTOMRESOURCEDEFINITIONS, SECRETS
 from windlass.client import Client
-from windlass.client.transport import InProcessTransport
+from windlass.client.asgi import InProcessTransport
 from windlass.errors import ForbiddenError, InvalidError
 from windlass_cluster.resolving.environments import describe_environment
 from windlass_cluster.rollouts import wire

@@ -10,10 +10,10 @@ from tests.support.waiting import eventually
 from windlass.api.config import ApiConfig
 from windlass.apis.resources import ENDPOINTSLICES, PODS, SERVICES
 from windlass.apiserver.lifespan import prepare_store
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client
 from windlass.client.informer import Informer
 from windlass.client.recorder import EventRecorder
-from windlass.client.transport import InProcessTransport
 from windlass.clock import SystemClock
 from windlass.registry.backend import CacheReader
 from windlass.store.cache.watchcache import WatchCache

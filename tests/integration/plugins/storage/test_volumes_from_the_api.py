@@ -11,8 +11,8 @@ from tests.support.waiting import eventually
 from windlass.api.config import ApiConfig
 from windlass.apis.resources import CONFIGMAPS, PODS, SECRETS, SERVICEACCOUNTS
 from windlass.apiserver.lifespan import prepare_store
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client
-from windlass.client.transport import InProcessTransport
 from windlass.clock import SystemClock
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.authn import Credentials

@@ -13,7 +13,7 @@ from windlass.apimachinery.decoding.nulls import drop_nulls, with_nulls
 from windlass.apimachinery.table import columns_of
 from windlass.apis.resources import CLUSTERROLES
 from windlass.client import Client
-from windlass.client.transport import InProcessTransport
+from windlass.client.asgi import InProcessTransport
 from windlass.testing.kinds import builtin_kinds
 
 EVENTS, NEW_EVENTS = "/api/v1/namespaces/default/events", "/apis/events.k8s.io/v1/namespaces/default/events"

@@ -9,7 +9,7 @@ from tests.support.api_server import ApiServer
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
 from windlass.auth import essential
-from windlass.client.transport import InProcessTransport
+from windlass.client.asgi import InProcessTransport
 from windlass.clock import SystemClock
 from windlass.config import PluginsConfig
 from windlass.plugin.loading.manager import GROUP, PluginManager

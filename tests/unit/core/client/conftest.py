@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from windlass.client.client import Client
-from windlass.client.transport import HttpResponse, HttpStream
+from windlass.client.messages import HttpResponse, HttpStream
 from windlass.errors import UnavailableError
 from windlass.testing.clock import FakeClock
 

@@ -1,8 +1,9 @@
 import pytest
 
 from windlass.apimachinery.apply.envelope import SharingParser
-from windlass.apimachinery.scheme import Resource
-from windlass.client.client import Fence, path_of
+from windlass.apimachinery.resource import Resource
+from windlass.client.client import Fence
+from windlass.client.messages import path_of
 from windlass.errors import AlreadyExistsError, BadRequestError, ConflictError, NotFoundError, UnavailableError
 
 PODS = Resource("", "v1", "pods")

@@ -9,7 +9,8 @@ from aiohttp import web
 
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.client.failover import Failover, servers_of
-from windlass.client.transport import HttpRequest, HttpTransport
+from windlass.client.messages import HttpRequest
+from windlass.client.transport import HttpTransport
 from windlass.errors import RequestTimeoutError
 from windlass.serving.api_servers import SERVER_NAME, remembered_servers
 from windlass.testing.clock import FakeClock

@@ -11,7 +11,8 @@ from aiohttp.test_utils import RawTestServer
 from windlass.client.backoff import Backoff
 from windlass.client.failover import PROBE_SECONDS, Failover
 from windlass.client.in_flight import Flow, InFlight
-from windlass.client.transport import MAX_HANDSHAKES, HttpRequest, HttpTransport
+from windlass.client.messages import HttpRequest
+from windlass.client.transport import MAX_HANDSHAKES, HttpTransport
 from windlass.errors import UnavailableError
 
 POD = "/api/v1/namespaces/default/pods/web"

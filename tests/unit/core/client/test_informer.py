@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.pods import build_pod
 from tests.support.waiting import most_per_iteration
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.client.informer import Informer, InformerFactory
 from windlass.errors import HIDDEN_OBJECTS
 from windlass.registry.errors import too_large_resource_version

@@ -9,12 +9,14 @@ from aiohttp import web
 from prometheus_client import REGISTRY
 
 from tests.support.waiting import most_per_iteration
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.client import request_metrics  # noqa: F401 - registers the series
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client
 from windlass.client.election import LeaderElector
 from windlass.client.kubeconfig import load_kubeconfig
-from windlass.client.transport import MAX_HANDSHAKES, REQUESTS_PER_TURN, HttpRequest, HttpTransport, InProcessTransport
+from windlass.client.messages import HttpRequest
+from windlass.client.transport import MAX_HANDSHAKES, REQUESTS_PER_TURN, HttpTransport
 from windlass.errors import ApiError, ConfigError, UnavailableError
 
 PODS = Resource("", "v1", "pods")

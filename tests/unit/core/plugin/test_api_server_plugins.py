@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.api_server import serving
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.config import PLUGINS_VARIABLE
 
 PLUGIN = """

@@ -9,7 +9,7 @@ import pytest
 from falcon.testing import ASGIConductor
 
 from tests.support.waiting import eventually
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apis.resources import NAMESPACES
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions

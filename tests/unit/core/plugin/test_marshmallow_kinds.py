@@ -14,7 +14,7 @@ from marshmallow import fields
 from tests.support.repository import ROOT
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.plain.schemas import translate
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
 from windlass.auth.pki import CertificateAuthority

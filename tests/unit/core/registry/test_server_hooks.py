@@ -38,7 +38,8 @@ from windlass.apiserver import composition, lifespan
 from windlass.apiserver.options import ServerOptions
 from windlass.auth.pki import CertificateAuthority
 from windlass.client import Client
-from windlass.client.transport import HttpRequest, InProcessTransport
+from windlass.client.asgi import InProcessTransport
+from windlass.client.messages import HttpRequest
 from windlass.config import PluginsConfig
 from windlass.kinds import ApiObject, KindDefinition, Strategy
 from windlass.plugin.apiserver import ServerRegistration

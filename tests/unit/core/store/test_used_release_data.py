@@ -11,7 +11,8 @@ import pytest_asyncio
 
 from tests.support import stored
 from tests.support.api_server import serving
-from windlass.client.transport import HttpRequest, InProcessTransport
+from windlass.client.asgi import InProcessTransport
+from windlass.client.messages import HttpRequest
 from windlass.clock import SystemClock
 from windlass_history.node.archive import MIB, Archive
 from windlass_history.node.reading import Reader

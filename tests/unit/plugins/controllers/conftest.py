@@ -8,10 +8,10 @@ from tests.support.waiting import eventually
 from windlass.apimachinery.meta import set_condition
 from windlass.apis.resources import NODES, PODS
 from windlass.auth.authenticators import CertificateAuthenticator
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client
 from windlass.client.informer import InformerFactory
 from windlass.client.recorder import EventRecorder
-from windlass.client.transport import InProcessTransport
 from windlass.clock import SystemClock, rfc3339
 from windlass.errors import ConflictError, NotFoundError
 from windlass.plugin.interfaces.authn import Decision

@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.plugin.interfaces.controller import ControllerContext

@@ -8,12 +8,12 @@ from contextlib import suppress
 import orjson
 
 from windlass.apimachinery.meta import labels_of
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES
 from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
-from windlass.client.client import path_of
+from windlass.client.messages import path_of
 from windlass.serving.api_servers import MEMORY, remembered_servers
 from windlass_cluster.api import Api, error_message, other_servers
 from windlass_cluster.cluster import Cluster

@@ -14,13 +14,13 @@ from uuid import uuid4
 from prometheus_client.parser import text_string_to_metric_families
 
 from windlass.apimachinery.meta import get_condition
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import EVENTS, PLUGINREPORTS, PODS, PRIORITYCLASSES, REPLICASETS
 from windlass.cli.local.api import fetch
 from windlass.cli.local.control_plane import MANAGER_LEASE
-from windlass.client.client import path_of
 from windlass.client.election import offer_to
+from windlass.client.messages import path_of
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
 from windlass_cluster.rollouts.machine.step import Host

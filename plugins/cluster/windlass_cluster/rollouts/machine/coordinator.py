@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES
-from windlass.client.client import path_of
+from windlass.client.messages import path_of
 from windlass.clock import parse_rfc3339
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError

@@ -10,7 +10,7 @@ from windlass.apis.resources import PLUGINREPORTS
 from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.local.ready import log_tail
-from windlass.client.client import path_of
+from windlass.client.messages import path_of
 from windlass.clock import parse_rfc3339
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.machine.children import MAX_OUTPUT_CHARACTERS, run_child

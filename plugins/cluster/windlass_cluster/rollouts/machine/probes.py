@@ -13,7 +13,7 @@ from windlass.aio.liveness import last_beat
 from windlass.apis.resources import NODES
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.ready import log_tail
-from windlass.client.client import path_of
+from windlass.client.messages import path_of
 from windlass_cluster.api import error_message
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.rollouts.machine.connection import OUTAGE_SECONDS, Connection

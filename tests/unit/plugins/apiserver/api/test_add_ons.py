@@ -7,7 +7,7 @@ from tests.support import stored
 from tests.support.api_server import serving
 from tests.support.server_parts import server_over
 from tests.support.waiting import eventually
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.store.memory import MemoryStore
 from windlass_api.flowcontrol.controller import FlowControlObjects
 from windlass_api.flowcontrol.defaults import AUTO_UPDATE, SCHEMAS

@@ -2,8 +2,8 @@
 
 import pytest
 
+from windlass.client.asgi import InProcessTransport
 from windlass.client.client import Client
-from windlass.client.transport import InProcessTransport
 from windlass.errors import ConflictError, ForbiddenError, NotFoundError
 
 PODS = "/api/v1/namespaces/default/pods"

@@ -15,7 +15,7 @@ from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.certificates import LIFETIME_SECONDS, Reloader, read_validity, replace_certificate
 from windlass.cli.local.datadir import DataDir
 from windlass.client import load_kubeconfig
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass.testing.clock import FakeClock
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.expiry import check_node_certificate, describe_expiry

@@ -1,4 +1,4 @@
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apis import resources
 from windlass.testing.kinds import builtin_kinds, builtin_scheme
 from windlass_backups import names as backup_names

@@ -5,7 +5,7 @@ import orjson
 from tests.reference import servers
 from tests.reference.seeds import NAMESPACE, edited, kinds, split
 from tests.reference.session import Session
-from windlass.client.transport import HttpRequest
+from windlass.client.messages import HttpRequest
 from windlass_kinds.structural.number_ranges import range_errors
 
 PODS = f"/api/v1/namespaces/{NAMESPACE}/pods"

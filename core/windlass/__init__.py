@@ -13,7 +13,7 @@ if sys.version_info < (3, 14):  # noqa: UP036
         'follow "Move to a newer Python" in the manual'
     )
 
-from windlass import lazy_names, moved
+from windlass import lazy_names
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.clock import Clock
@@ -76,8 +76,6 @@ if TYPE_CHECKING:
     from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
     from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeUsage
     from windlass.store.interface import MAX_VALUE_BYTES, Change, ChangeType, Guard, Page, Progress, Store, Stored
-
-moved.install()
 
 __all__ = [
     "MAX_VALUE_BYTES",

@@ -14,13 +14,9 @@ from importlinter.cli import lint_imports
 
 from tests.support.repository import ROOT
 
-FORMER_NAMES = {"windlass_apps", "windlass_extensions"}
-"""These packages only forward the imports of earlier releases."""
-
 
 def packages_in(*folders):
-    names = {path.parent.name for folder in folders for path in ROOT.glob(f"{folder}/windlass*/__init__.py")}
-    return sorted(names - FORMER_NAMES)
+    return sorted(path.parent.name for folder in folders for path in ROOT.glob(f"{folder}/windlass*/__init__.py"))
 
 
 CORE = packages_in("core")

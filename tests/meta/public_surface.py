@@ -34,7 +34,6 @@ MODULES += [
     "clock",
     "logs",
     "tls",
-    "admission.policy",
     "client.manifests",
     "client.rollout",
     "testing.reader",

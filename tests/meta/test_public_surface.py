@@ -3,6 +3,8 @@
 import json
 import re
 from fnmatch import fnmatchcase
+from importlib import import_module
+from importlib.resources import files
 from pathlib import Path
 
 import pytest
@@ -112,3 +114,12 @@ def test_docs_templates_and_examples_import_only_existing_public_names():
     for module, name in sorted(public_surface.shown_imports(ROOT)):
         assert module == "windlass" or f"{module}.{name}.".startswith(packages), f"{module} is not public"
         assert dict(public_surface.describe(module, name)), f"{module} has no {name}"
+
+
+def test_type_checkers_accept_the_public_modules():
+    """They ignore a package without `py.typed`, and `mypy --strict` takes an imported name only from `__all__`."""
+    for module in {module for module, _ in public_surface.importable_names()}:
+        package = module.partition(".")[0]
+        assert files(package).joinpath("py.typed").is_file(), package
+        if module.startswith(public_surface.REEXPORTING):
+            assert import_module(module).__all__, module

@@ -1,2 +1,1 @@
-# For type checkers. At run time, `windlass.moved` provides this name.
-from windlass_api.policies.enforcement import *  # noqa: F403
+from windlass_api.policies.enforcement import ValidatingAdmissionPolicies as ValidatingAdmissionPolicies

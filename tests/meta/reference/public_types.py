@@ -11,7 +11,6 @@ from pathlib import Path
 from tests.meta.public_surface import INTERNAL, PLUGIN_MODULES, REEXPORTING
 from tests.meta.reference import usage
 from tests.meta.reference.markdown import anchor, code, prose, table
-from windlass.moved import current_name
 from windlass.plugin.introspection import SPECS
 
 ROOT = usage.ROOT
@@ -19,7 +18,7 @@ PACKAGES = {"windlass", "windlass_kinds", *(module.partition(".")[0] for module 
 MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects windlass_kinds.objects.* errors clock "
     "logs aio tls caches commands documents operators typed plugin.apiserver plugin.formats plugin.reports plugin.traces "
-    "plugin.node_workers plugin.contexts admission.policy "
+    "plugin.node_workers plugin.contexts "
     "plugin.hostfs.* windlass_hostlib.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"
 )
@@ -49,7 +48,7 @@ def modules():
 
 @cache
 def parse(module):
-    path = location(current_name(module) or module)
+    path = location(module)
     source = (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).read_text(encoding="utf-8")
     return ast.parse(source), source.split("\n")
 

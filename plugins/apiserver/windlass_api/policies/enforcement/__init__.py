@@ -1,4 +1,4 @@
-"""Enforce ValidatingAdmissionPolicies. `windlass.moved` gives this package its public name."""
+"""Enforce ValidatingAdmissionPolicies."""
 
 from windlass_api.policies.enforcement.policies import ValidatingAdmissionPolicies
 

@@ -1,9 +1,7 @@
-"""The built-in admission plugins keep their names, their order and their former import name."""
+"""The built-in admission plugins keep their names and their order."""
 
 import pytest
-import windlass.admission.plugin
 
-import windlass_admission.plugin
 from windlass.config import PluginsConfig
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
@@ -42,7 +40,3 @@ def test_order_and_blocking(blocked, expected):
     manager = PluginManager(PluginsConfig(blocked=blocked))
     manager.load()
     assert list(manager.build_all(hookspecs.register_admission_plugins, {})) == [*expected, *LAST]
-
-
-def test_the_former_import_name_works():
-    assert windlass.admission.plugin.register_admission_plugins is windlass_admission.plugin.register_admission_plugins

@@ -1,2 +1,0 @@
-# For type checkers. At run time, `windlass.moved` provides this name.
-from windlass_hostlib.hostnet.firewalld import *  # noqa: F403

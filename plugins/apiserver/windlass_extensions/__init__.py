@@ -1,1 +1,0 @@
-"""Only the released import path `windlass_extensions.cel.devices`."""

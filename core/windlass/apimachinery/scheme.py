@@ -107,9 +107,6 @@ class Strategy:
     admission_lists_often: bool = False
     """True if admission lists this small collection for most writes, so that the server keeps it parsed."""
 
-    comes_from_templates: bool = False
-    """Deprecated and ignored: every object is validated on its own."""
-
     def of_subresource(self, name: str) -> Strategy:  # noqa: ARG002 - the base strategy has none
         """Return the strategy for writes to a subresource that the generic handler serves.
 

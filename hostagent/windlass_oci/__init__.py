@@ -1,4 +1,4 @@
-"""The image formats and the registry client. A library without a plugin, shared by the runtimes and by other plugins.
+"""The image formats and the registry client. A library without a plugin, shared by the agent and by plugins.
 
 `content`, `platforms` and `pulls` are public. The other modules are private.
 """

@@ -20,7 +20,9 @@ def packages_in(*folders):
 
 
 CORE = packages_in("core")
-PLUGINS = packages_in("hostagent", "plugins/*")
+AGENT = packages_in("hostagent")
+ABOVE_AGENT = packages_in("plugins/*")
+PLUGINS = [*AGENT, *ABOVE_AGENT]
 ADD_ONS = packages_in("plugins/addons/*")
 PACKAGES = [*CORE, *PLUGINS, *ADD_ONS]
 
@@ -29,6 +31,7 @@ def read_contracts():
     """Return the contracts, with the entries of each group in place of its name."""
     document = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
     groups = document["groups"] | {"plugins": PLUGINS, "add-ons": ADD_ONS, "add-on-layer": [" : ".join(ADD_ONS)]}
+    groups |= {"agent": AGENT, "above-agent": ABOVE_AGENT}
     return [{key: _expand(value, groups) for key, value in contract.items()} for contract in document["contracts"]]
 
 

@@ -170,5 +170,5 @@ bench: setup-long setup-reference build/apps/root.tar build/apps/torch
 # It does not run the set-up, which fails while the lock contradicts a requirement.
 .PHONY: lock
 lock:
-	PATH="$(BIN):$$PATH" uv pip compile pyproject.toml --extra dev --group lock --universal --python-version 3.14 --refresh-package windlass \
+	PATH="$(BIN):$$PATH" uv pip compile pyproject.toml --extra dev --group lock --universal --python-version 3.14 --refresh-package windlass-orchestrator \
 		--quiet --no-python-downloads --no-annotate --custom-compile-command 'make lock' --output-file constraints.txt $(ARGS)

@@ -9,6 +9,11 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
+OWN_DISTRIBUTION = "windlass-orchestrator"
+"""The name by which pip knows Windlass."""
+FORMER_DISTRIBUTION = "windlass"
+"""Its name before 0.7.0. On PyPI, that is an unrelated project."""
+
 __version__ = "0.7.0"
 CORE_VERSION = f"{__version__}+core"
 """The version of the distribution that has only `core/`."""

@@ -20,6 +20,7 @@ import marshmallow
 import pluggy
 
 from windlass.signatures import signature_of
+from windlass.version import OWN_DISTRIBUTION
 
 RECORD = Path(__file__).with_suffix(".json")
 REMOVED = RECORD.with_name("removed.txt")
@@ -184,7 +185,7 @@ def settings(prefix, schema):
 
 
 def plugins():
-    for entry_point in metadata.distribution("windlass").entry_points:
+    for entry_point in metadata.distribution(OWN_DISTRIBUTION).entry_points:
         yield f"entry-point {entry_point.group} {entry_point.name}", None
         if entry_point.group != "windlass":
             continue

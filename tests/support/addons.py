@@ -12,6 +12,7 @@ from pathlib import Path
 
 from tests.support.environments import SCRIPT, empty_environment
 from tests.support.repository import ROOT
+from windlass.version import OWN_DISTRIBUTION
 
 ADDONS = ROOT / "plugins/addons"
 NAMES = sorted(path.parent.name for path in ADDONS.glob("*/pyproject.toml"))
@@ -60,11 +61,11 @@ def environment_without_addons(prefix, wheels=()):
 
 
 def _write_metadata(site, packages):
-    whole, groups = metadata.distribution("windlass"), defaultdict(str)
+    whole, groups = metadata.distribution(OWN_DISTRIBUTION), defaultdict(str)
     for entry in whole.entry_points:
         if entry.module.partition(".")[0] in packages:
             groups[entry.group] += f"{entry.name} = {entry.value}\n"
-    info = site / f"windlass-{whole.version}.dist-info"
+    info = site / f"windlass_orchestrator-{whole.version}.dist-info"
     info.mkdir()
-    (info / "METADATA").write_text(f"Metadata-Version: 2.1\nName: windlass\nVersion: {whole.version}\n")
+    (info / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {whole.name}\nVersion: {whole.version}\n")
     (info / "entry_points.txt").write_text("\n".join(f"[{group}]\n{lines}" for group, lines in groups.items()))

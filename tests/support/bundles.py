@@ -37,13 +37,13 @@ def pip_wheel(directory):
 def placeholder_wheel(directory, version, *requirements, lock=None):
     files = {
         "windlass_cluster/__init__.py": PLACEHOLDER.format(release=version),
-        f"windlass-{version}.dist-info/entry_points.txt": "[console_scripts]\nwindlass = windlass_cluster:main\n",
+        f"windlass_orchestrator-{version}.dist-info/entry_points.txt": "[console_scripts]\nwindlass = windlass_cluster:main\n",
     }
     if lock:
         files["windlass_cluster/constraints.txt"] = lock
-    headers = f"Metadata-Version: 2.1\nName: windlass\nVersion: {version}\n"
+    headers = f"Metadata-Version: 2.1\nName: windlass-orchestrator\nVersion: {version}\n"
     headers += "".join(f"Requires-Dist: {line}\n" for line in requirements)
-    return write_wheel(directory, "windlass", version, files, headers)
+    return write_wheel(directory, "windlass_orchestrator", version, files, headers)
 
 
 def write_bundle(path, wheel, release, libraries=(), *, plugins=(), images=(), platforms=(HERE,)):

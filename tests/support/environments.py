@@ -12,7 +12,7 @@ from importlib import metadata
 from pathlib import Path
 
 from tests.support.repository import declared_dependencies
-from windlass.version import __version__
+from windlass.version import OWN_DISTRIBUTION, __version__
 
 REPOSITORY = Path(__file__).parents[2]
 SCRIPT = "#!{python}\nimport sys\nfrom windlass.cli.main import main\nsys.exit(main())\n"
@@ -48,12 +48,12 @@ def windlass_wheel(directory, version=__version__, appended=None, requires=()):
     )
     for path, lines in (appended or {}).items():
         files[path] += f"\n{lines}\n".encode()
-    files[f"windlass-{version}.dist-info/entry_points.txt"] = metadata.distribution("windlass").read_text(
-        "entry_points.txt"
-    )
+    files[f"windlass_orchestrator-{version}.dist-info/entry_points.txt"] = metadata.distribution(
+        OWN_DISTRIBUTION
+    ).read_text("entry_points.txt")
     requirements = "".join(f"Requires-Dist: {line}\n" for line in [*declared_dependencies(), *requires])
-    headers = f"Metadata-Version: 2.1\nName: windlass\nVersion: {version}\n{requirements}"
-    return write_wheel(directory, "windlass", version, files, headers)
+    headers = f"Metadata-Version: 2.1\nName: {OWN_DISTRIBUTION}\nVersion: {version}\n{requirements}"
+    return write_wheel(directory, "windlass_orchestrator", version, files, headers)
 
 
 def empty_environment(prefix):

@@ -71,5 +71,5 @@ def linux(python="3.11", cpu="x86_64", glibc=36, **distributions):
         },
         "abis": [f"cp{python.replace('.', '')}"],
         "platforms": [*(f"manylinux_2_{minor}_{cpu}" for minor in range(glibc, 16, -1)), f"linux_{cpu}"],
-        "distributions": {"windlass": __version__, **distributions},
+        "distributions": {"windlass-orchestrator": __version__, **distributions},
     }

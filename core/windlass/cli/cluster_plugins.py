@@ -11,8 +11,7 @@ from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.plugin_commands import CLUSTER_MANAGER
 from windlass.config import load_config
 from windlass.errors import PluginError
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
-from windlass.version import is_core_alone, needs_full_install
+from windlass.version import OWN_DISTRIBUTION, is_core_alone, needs_full_install
 
 GROUP = "windlass.cluster_plugins"
 option = click.option(

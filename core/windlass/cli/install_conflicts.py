@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from windlass.plugin.loading.entry_points import PROJECT
 from windlass.plugin.loading.requirements import Need, Packages, direct_needs, find_needs
 from windlass.plugin.loading.shared_modules import find_shared_modules
+from windlass.version import OWN_DISTRIBUTION
 
 Changes = Mapping[str, str]
 """By normalized name, the versions that an installer would install."""
@@ -54,7 +54,7 @@ def find_side_effects(packages: Packages, changes: Changes) -> Iterator[str]:
     No installer records which extras it has installed.
     """
     for package in packages.values():
-        if package.name in changes or package.name == PROJECT:
+        if package.name in changes or package.name == OWN_DISTRIBUTION:
             continue
         broken: dict[str, str] = {}
         for extra in ("", *(package.extras if package.plugins else ())):

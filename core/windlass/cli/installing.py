@@ -32,9 +32,8 @@ from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
 from windlass.files import staging_directory
 from windlass.plugin.loading.installation import check_packages
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.loading.requirements import Packages, read_packages
-from windlass.version import __version__
+from windlass.version import OWN_DISTRIBUTION, __version__
 
 _UV_CHANGE = re.compile(
     r"^ \+ (?P<name>[\w.-]+)(==(?P<version>\S+)| @ (\S*/[\w.]+-(?P<wheel_version>[^-/]+)-[^/]*\.whl$)?)", re.MULTILINE

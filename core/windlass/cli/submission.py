@@ -33,6 +33,7 @@ from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.converting import Formats, is_manifest, named_failure, parse_options
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 from windlass.plugin.loading.entry_points import own_entry_points
+from windlass.version import OWN_DISTRIBUTION
 
 if TYPE_CHECKING:
     from windlass.client.manifests import ApplySet
@@ -226,7 +227,7 @@ def _formats_of_plugins(config: PluginsConfig) -> Formats:
     from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415
 
     plugins = PluginManager(config)
-    own = metadata.distribution(hookspecs.PROJECT).entry_points
+    own = metadata.distribution(OWN_DISTRIBUTION).entry_points
     # A third party's format may depend on any other plugin.
     plugins.load(None if has_third_parties(plugins.config.directories) else own.select(group=BUILT_IN_FORMATS))
     with named_failure("building a manifest format"):

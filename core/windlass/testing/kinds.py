@@ -6,8 +6,8 @@ from importlib.metadata import distribution
 from windlass.apimachinery.scheme import KindDefinition, Scheme
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import GROUP, PluginManager
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.registry.plugin_kinds import in_discovery_order
+from windlass.version import OWN_DISTRIBUTION
 
 
 @cache

@@ -28,7 +28,11 @@ def installed_versions(fleet):
     """Return the versions in the machines' `site-packages`, once no machine is switched to another directory."""
     sites = [next(fleet.python(number).parents[1].glob("lib/*/site-packages")) for number in fleet.numbers]
     wait_until(lambda: not any((site / "windlass-release.pth").exists() for site in sites))
-    return {info.stem.removeprefix("windlass-") for site in sites for info in site.glob("windlass-*.dist-info")}
+    return {
+        info.stem.removeprefix("windlass_orchestrator-")
+        for site in sites
+        for info in site.glob("windlass_orchestrator-*.dist-info")
+    }
 
 
 def running_versions(fleet):
@@ -71,7 +75,9 @@ def test_all_machines_return_if_the_new_api_server_exits(fleet, tmp_path):
 def test_a_higher_version_reaches_every_machine(fleet, tmp_path):
     before = fleet.pids()
     wheel = windlass_wheel(tmp_path, "99.0")
-    shell = fleet.machines.shell({"windlass-0.8.0-py3-none-any.whl": f"{wheel} --settle-seconds 1", "0.8.0": "99.0"})
+    shell = fleet.machines.shell(
+        {"windlass_orchestrator-0.8.0-py3-none-any.whl": f"{wheel} --settle-seconds 1", "0.8.0": "99.0"}
+    )
     with fleet.undisturbed():
         printed = shell.follow_example("operate/upgrading.md")
     (backup,) = fleet.data_dir(1).glob("before-upgrade-*.backup")

@@ -8,13 +8,14 @@ import click
 
 from tests.meta.reference.markdown import anchor, code, prose, table
 from windlass.cli.own_commands import OWN_COMMANDS, resolve
+from windlass.version import OWN_DISTRIBUTION
 
 STATED_DEFAULT = re.compile(r"\s*\[default: (.*)\]$")
 
 
 def builtin_plugins():
     """Return the plugins of Windlass' own distribution by name, whatever else is installed."""
-    entry_points = metadata.distribution("windlass").entry_points.select(group="windlass")
+    entry_points = metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group="windlass")
     return {one.name: one.load() for one in sorted(entry_points, key=lambda one: one.name)}
 
 

@@ -24,6 +24,7 @@ from pathlib import Path
 from sitecustomize import ACCEPTED, FORWARDED_SIGNALS, NAMESPACES, STREAMS, fixed_state
 
 from windlass.plugin.hostfs.descriptors import pidfd_open
+from windlass.version import OWN_DISTRIBUTION
 
 MAX_REQUEST_BYTES = 1 << 18
 PACKAGES = ("windlass.cli", "windlass.client", "windlass_cli", "windlass_compose", "windlass_diagnosis")
@@ -38,7 +39,7 @@ def preload():
 
     template.preload()
     gc.disable()
-    for table in metadata.distribution("windlass").entry_points.select(group="windlass.commands"):
+    for table in metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group="windlass.commands"):
         for command in table.load():
             pkgutil.resolve_name(command.target)
     for package in PACKAGES:

@@ -18,10 +18,10 @@ from windlass.plugin.loading.dependencies import ESSENTIAL, NOT_LISTED, SPLIT_FR
 from windlass.plugin.loading.dispatch import Dispatcher
 from windlass.plugin.loading.installation import SAME_PACKAGE
 from windlass.plugin.loading.minimum_version import ATTRIBUTE, minimum_in_source, version_error
-from windlass.plugin.loading.records import FILE, OWN_DISTRIBUTION, PluginRecord, PluginState
+from windlass.plugin.loading.records import FILE, PluginRecord, PluginState
 from windlass.plugin.loading.reserved import PLUGINS, is_reserved, override_warning
 from windlass.plugin.loading.safeguards import mark_safeguard
-from windlass.version import __version__
+from windlass.version import OWN_DISTRIBUTION, __version__
 
 Source = metadata.EntryPoint | PluginFile
 Found = tuple[PluginRecord, Source]

@@ -12,9 +12,11 @@ from contextlib import suppress
 from importlib.machinery import PathFinder
 from pathlib import Path
 
+from windlass.version import OWN_DISTRIBUTION
+
 PROJECT = "windlass"
-"""The distribution, and the entry point group of its plugins. It is also in `hookspecs`, which imports far more."""
-_OWN_FOLDER = re.compile(rf"{PROJECT}-[^-]+\.dist-info")
+"""The entry point group of plugins. It is also in `hookspecs`, which imports far more."""
+_OWN_FOLDER = re.compile(rf"{OWN_DISTRIBUTION.replace('-', '_')}-[^-]+\.dist-info")
 
 
 def own_entry_points(group: str) -> dict[str, str]:
@@ -26,7 +28,9 @@ def own_entry_points(group: str) -> dict[str, str]:
             return found
     from importlib import metadata  # noqa: PLC0415 - see above
 
-    return {entry.name: entry.value for entry in metadata.distribution(PROJECT).entry_points.select(group=group)}
+    return {
+        entry.name: entry.value for entry in metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group=group)
+    }
 
 
 def has_third_party_entry_points() -> bool:
@@ -38,7 +42,7 @@ def has_third_party_entry_points() -> bool:
 
     from windlass.distributions import installed_entry_points  # noqa: PLC0415 - see above
 
-    own = set(metadata.distribution(PROJECT).entry_points)
+    own = set(metadata.distribution(OWN_DISTRIBUTION).entry_points)
     return not own.issuperset(installed_entry_points(PROJECT))
 
 

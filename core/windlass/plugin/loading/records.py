@@ -9,8 +9,8 @@ from windlass.boundary.failures import Failures
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.installation import MISSING_FILES, core_advice
+from windlass.version import OWN_DISTRIBUTION
 
-OWN_DISTRIBUTION = "windlass"
 FILE = "file"
 """The distribution name of a single-file plugin."""
 log = get_logger(__name__)
@@ -64,7 +64,7 @@ class PluginRecord:
 
     @property
     def is_third_party(self) -> bool:
-        """Whether it comes from outside the `windlass` distribution."""
+        """Whether it comes from outside Windlass's own distribution."""
         return self.distribution != OWN_DISTRIBUTION
 
     def deadline(self, configured_seconds: float) -> float | None:

@@ -21,6 +21,7 @@ from windlass.distributions import installed_distributions
 from windlass.errors import PluginError
 from windlass.plugin.files import PluginFile
 from windlass.plugin.loading.entry_points import PROJECT
+from windlass.version import OWN_DISTRIBUTION
 
 _SCRIPT_BLOCK = re.compile(r"^# /// script$\s(?P<content>(^#(| .*)$\s)+)^# ///$", re.MULTILINE)
 """The inline metadata of PEP 723."""
@@ -50,7 +51,7 @@ class Package:
     @property
     def is_third_party_plugin(self) -> bool:
         """Whether it has plugins, and is not Windlass."""
-        return bool(self.plugins) and self.name != PROJECT
+        return bool(self.plugins) and self.name != OWN_DISTRIBUTION
 
 
 Packages = Mapping[str, Package]

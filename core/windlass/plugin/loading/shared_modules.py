@@ -8,8 +8,8 @@ import csv
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from windlass.plugin.loading.entry_points import PROJECT
 from windlass.plugin.loading.requirements import Package
+from windlass.version import OWN_DISTRIBUTION
 
 STRAY_PACKAGES = frozenset({"..", "test", "tests", "doc", "docs", "example", "examples", "setup", "conftest"})
 """Many wheels have these by mistake, and nothing imports them."""
@@ -37,7 +37,7 @@ def find_shared_modules(packages: Iterable[Package]) -> list[SharedModule]:
 
     Libraries often come in variants with the same modules. Windlass's own are left to `installation`.
     """
-    others = [package for package in packages if package.name != PROJECT]
+    others = [package for package in packages if package.name != OWN_DISTRIBUTION]
     if not any(package.is_third_party_plugin for package in others):
         return []
     owners: dict[str, tuple[Package, str]] = {}

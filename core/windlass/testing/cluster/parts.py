@@ -33,7 +33,6 @@ from windlass.manager.schedulers import build_schedulers
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.authn import ADMIN_GROUP, NODE_GROUP, NODE_PREFIX
 from windlass.plugin.loading.manager import GROUP, PluginManager
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.reports.publishing import publish_manager_report, publish_node_report
 from windlass.testing.cluster.effects import without_effect
 from windlass.testing.cluster.faults import ApiFaults, FaultyApp
@@ -45,6 +44,7 @@ from windlass.testing.cluster.pods import SET_READINESS, NodeCommand
 from windlass.testing.cluster.serving import served
 from windlass.testing.cluster.threads import ClockStoppingExecutor
 from windlass.testing.cluster.webhooks import redirect_webhooks
+from windlass.version import OWN_DISTRIBUTION
 
 PARTS_GROUP = "windlass.testing"
 """The entry point group for what the test kit must not import: `hollow-node` builds an agent."""

@@ -20,6 +20,7 @@ from collections.abc import Mapping, Sequence
 from importlib import import_module, metadata
 from typing import TypedDict
 
+from windlass.version import OWN_DISTRIBUTION
 from windlass_cluster.processes.identity import show_as
 
 MODULES = (
@@ -61,7 +62,7 @@ def preload() -> None:
     gc.disable()
     for name in MODULES:
         import_module(name)
-    for entry_point in metadata.distribution("windlass").entry_points.select(group="windlass"):
+    for entry_point in metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group="windlass"):
         import_module(entry_point.module)
     gc.freeze()  # a collection in a child would write to every object
     gc.enable()

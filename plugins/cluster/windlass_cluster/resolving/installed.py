@@ -14,7 +14,7 @@ from urllib.request import url2pathname
 
 import windlass
 from windlass.errors import PluginError
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
+from windlass.version import OWN_DISTRIBUTION
 
 WRITTEN_BY_INSTALLERS = frozenset({"INSTALLER", "RECORD", "REQUESTED", "direct_url.json", "uv_cache.json"})
 
@@ -34,7 +34,7 @@ def own_source(directory: Path) -> Path:
 
 def repack(distribution: metadata.Distribution, directory: Path) -> Path:
     """Write the wheel of an installed distribution that has only Python code. Raises PluginError."""
-    stem = f"{distribution.name}-{distribution.version}"
+    stem = f"{distribution.name.replace('-', '_')}-{distribution.version}"
     info = f"{stem}.dist-info"
     path = directory / f"{stem}-py3-none-any.whl"
     record = io.StringIO()

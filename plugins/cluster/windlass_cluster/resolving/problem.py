@@ -8,7 +8,7 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from windlass.errors import PluginError
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
+from windlass.version import OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Environment, describe_platform
 from windlass_cluster.resolving.pip_process import PipError
 from windlass_cluster.resolving.resolution import Resolution, follow_dependencies

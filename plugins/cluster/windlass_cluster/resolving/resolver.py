@@ -16,7 +16,7 @@ from windlass.cli.installing import write_placeholder
 from windlass.cli.local.output import warn
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin.hostfs.files import staging_directory
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
+from windlass.version import OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Environment, describe_platform, supports
 from windlass_cluster.resolving.pip_process import Pip, PipError, without_credentials
 from windlass_cluster.resolving.problem import Problem, Request

@@ -38,7 +38,7 @@ def wheels(tmp_path_factory, build_wheels):
 def fresh(tmp_path_factory, wheels):
     """Windlass installed from its wheel. pip fails if the wheel requires anything that is not there."""
     fresh = Fresh(tmp_path_factory.mktemp("fresh"), declared_dependencies())
-    fresh.pip("install", "--no-index", wheels["windlass"])
+    fresh.pip("install", "--no-index", wheels["windlass_orchestrator"])
     return fresh
 
 
@@ -108,4 +108,4 @@ def uses_it(fresh):
 
 @pytest.mark.long
 def test_the_wheel_has_the_lock_for_upgrades(wheels):
-    assert "gunicorn" in {pin.name for pin in Wheel.read(wheels["windlass"]).locked_libraries()}
+    assert "gunicorn" in {pin.name for pin in Wheel.read(wheels["windlass_orchestrator"]).locked_libraries()}

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from windlass.plugin.loading.manager import GROUP, PluginManager
-from windlass.plugin.loading.records import OWN_DISTRIBUTION, PluginState
+from windlass.plugin.loading.records import PluginState
+from windlass.version import OWN_DISTRIBUTION
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -110,7 +110,7 @@ def test_unusable_distribution_is_rejected(plan, tmp_path, source, message):
 
 def test_windlass_and_its_environment_are_not_replaced(plan, tmp_path):
     with pytest.raises(PluginError, match="install it with `windlass upgrade`"):
-        plan(write_wheel(tmp_path, "windlass", "99", plugin=""))
+        plan(write_wheel(tmp_path, "windlass-orchestrator", "99", plugin=""))
     wheel = write_wheel(tmp_path, "demo", "1", plugin="")
     with pytest.raises(PluginError, match="local: demo is installed in Windlass's own environment"):
         plan(wheel, machines=[machine("local", demo="1")])

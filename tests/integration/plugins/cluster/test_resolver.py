@@ -149,9 +149,9 @@ def test_extra_of_a_provided_library_is_shipped(resolver, index):
 def test_replaceable_libraries_change_only_if_necessary(resolver, index, tmp_path):
     for name in ("click", "yarl"):
         write_wheel(index, name, "9")
-    wheel = resolver.build(str(write_wheel(tmp_path, "windlass", "99", "click>=9", "yarl")))
+    wheel = resolver.build(str(write_wheel(tmp_path, "windlass-orchestrator", "99", "click>=9", "yarl")))
     resolution = resolver.resolve(wheel, linux(click="8", yarl="1"), replaceable=True)
-    assert filenames(resolution) == ["windlass-99-py3-none-any.whl", "click-9-py3-none-any.whl"]
+    assert filenames(resolution) == ["windlass_orchestrator-99-py3-none-any.whl", "click-9-py3-none-any.whl"]
 
 
 @pytest.mark.long
@@ -160,7 +160,7 @@ def test_new_and_replaced_libraries_get_their_locked_versions(resolver, index, t
     for name in ("click", "added", "yarl"):
         write_wheel(index, name, "9")
         write_wheel(index, name, "10")
-    path = write_wheel(tmp_path, "windlass", "99", "click>=9", "added", "yarl")
+    path = write_wheel(tmp_path, "windlass-orchestrator", "99", "click>=9", "added", "yarl")
     with zipfile.ZipFile(path, "a") as archive:
         archive.writestr(
             LOCK_FILE, f"# a lock\nadded=={locked}\nclick==9\nclick==1 ; sys_platform == 'darwin'\nyarl==9"

@@ -9,6 +9,7 @@ import pytest
 from tests.support.command_line import run_windlass
 from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
+from windlass.version import OWN_DISTRIBUTION
 
 LONG = "A description that is far too long for one line of the terminal, and has a second sentence. This one."
 PLUGIN = f"""
@@ -70,7 +71,7 @@ def test_a_priority_places_a_command_in_its_group(tmp_path, priority, before):
 
 
 def test_the_tables_list_what_the_hooks_register():
-    own = metadata.distribution("windlass").entry_points
+    own = metadata.distribution(OWN_DISTRIBUTION).entry_points
     tables = {one.name: one.load() for one in own.select(group="windlass.commands")}
     hooks = {one.name: getattr(one.load(), "register_commands", list)() for one in own.select(group="windlass")}
     assert {name: one for name, one in tables.items() if one} == {name: one for name, one in hooks.items() if one}

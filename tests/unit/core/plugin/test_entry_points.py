@@ -21,7 +21,7 @@ def install(folder, entry_points):
 
 
 def test_own_entry_points():
-    own = metadata.distribution(hookspecs.PROJECT).entry_points
+    own = metadata.distribution("windlass-orchestrator").entry_points
     assert hookspecs.PROJECT == PROJECT
     for group in (*own.groups, "absent"):
         assert own_entry_points(group) == {entry.name: entry.value for entry in own.select(group=group)}

@@ -42,7 +42,7 @@ def loaded(*entry_points):
 
 
 def test_a_copy_over_the_built_in_files_is_reported_and_not_uninstalled(install):
-    manager = loaded(install("windlass"), install("windlass-queues"))
+    manager = loaded(install("windlass-orchestrator"), install("windlass-queues"))
     assert "same package as the built-in plugin" in manager.records["windlass-queues"].warnings[0]
     with pytest.raises(PluginError, match=f"shares its files with Windlass.*{REPAIR}"):
         distribution_of(manager, "windlass-queues")
@@ -55,13 +55,13 @@ def test_only_windlass_s_own_packages_are_rejected():
 
 
 def test_a_copy_with_another_package_replaces_the_built_in_and_can_be_uninstalled(install):
-    manager = loaded(install("windlass"), install("my-queues", "my_queues"))
+    manager = loaded(install("windlass-orchestrator"), install("my-queues", "my_queues"))
     assert manager.records["windlass-queues"].state == "loaded"
     assert distribution_of(manager, "windlass-queues") == "my-queues"
 
 
 def test_a_built_in_without_its_files_says_how_to_repair_it(install):
-    manager = loaded(install("windlass", "windlass_deleted.plugin"))
+    manager = loaded(install("windlass-orchestrator", "windlass_deleted.plugin"))
     manager.check()
     assert f"{sys.executable} -m {REPAIR}" in manager.records["windlass-queues"].reason
 
@@ -78,7 +78,7 @@ def test_commands_work_while_the_files_of_another_plugin_are_missing(monkeypatch
 
 @pytest.mark.parametrize("source", ['windlass_requires = ("windlass-kinds-batch",)', "import windlass_absent"])
 def test_an_addon_on_the_core_alone_asks_for_the_whole(install, make_plugin, source):
-    install("windlass", version=CORE_VERSION)
+    install("windlass-orchestrator", version=CORE_VERSION)
     assert "only the core of Windlass is installed" in loaded(make_plugin("mine", source)).records["mine"].reason
 
 

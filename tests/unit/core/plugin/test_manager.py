@@ -332,7 +332,9 @@ def test_the_allow_list_is_about_other_peoples_plugins(make_plugin):
     """An empty list is the core alone, not nothing."""
     manager = PluginManager(PluginsConfig(allowed=()))
     manager.load()
-    assert {record.state for record in manager.records.values() if record.distribution == "windlass"} == {"loaded"}
+    assert {record.state for record in manager.records.values() if record.distribution == "windlass-orchestrator"} == {
+        "loaded"
+    }
     manager = load(make_plugin("one", GOOD), allowed=())
     assert manager.records["one"].state is PluginState.SKIPPED
 

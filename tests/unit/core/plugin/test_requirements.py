@@ -46,8 +46,8 @@ def unmet(*packages):
             "old 1 needs lib through mid 1, but this machine has no lib",
         ),
         (
-            [plugin("windlass", "lib<2"), plugin("old", "windlass"), library("lib", "2")],
-            "windlass 1 needs lib<2, but this machine has lib 2",
+            [plugin("windlass-orchestrator", "lib<2"), plugin("old", "windlass-orchestrator"), library("lib", "2")],
+            "windlass-orchestrator 1 needs lib<2, but this machine has lib 2",
         ),
     ],
 )

@@ -16,6 +16,7 @@ from windlass.config import PluginsConfig
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import PluginState
 from windlass.plugin.loading.safeguards import GROUP, check_safeguards
+from windlass.version import OWN_DISTRIBUTION
 
 ADD_ONS = list(ROOT.glob("plugins/addons/*/pyproject.toml"))
 CHECKING_HOOKS = {"register_admission_plugins", "register_commit_wrappers", "register_middleware"}
@@ -95,7 +96,7 @@ def test_a_safeguard_that_the_configuration_leaves_out_does_not(distribution, co
     assert records["guard"].state is state
 
 
-@pytest.mark.parametrize("name", ["windlass", "mine"])
+@pytest.mark.parametrize("name", ["windlass-orchestrator", "mine"])
 def test_another_plugin_of_the_distribution_does_not(distribution, name):
     records = records_of(distribution(name, ["guard", "page"], ["guard"]), blocked=("guard",))
     check_safeguards(records)
@@ -109,7 +110,7 @@ def test_a_third_party_that_declares_nothing_does_not(distribution):
 
 
 def test_with_metadata_from_before_the_group_every_built_in_plugin_stops_the_start(distribution):
-    records = records_of(distribution("windlass", ["windlass-admission"], []))
+    records = records_of(distribution("windlass-orchestrator", ["windlass-admission"], []))
     with pytest.raises(PluginError, match="plugin windlass-admission"):
         check_safeguards(records)
 
@@ -142,7 +143,7 @@ def test_each_built_in_plugin_that_checks_requests_is_declared_with_what_it_need
 @pytest.mark.parametrize("part", ["core", *sorted(f"plugins/addons/{path.parent.name}" for path in ADD_ONS)])
 def test_a_part_that_installs_alone_declares_its_own_safeguards(part):
     groups = tomllib.loads((ROOT / part / "pyproject.toml").read_text())["project"]["entry-points"]
-    of_all_parts = metadata.distribution("windlass").entry_points.select(group=GROUP).names
+    of_all_parts = metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group=GROUP).names
     assert groups.get(GROUP, {}) == {
         name: module for name, module in groups["windlass"].items() if name in of_all_parts
     }

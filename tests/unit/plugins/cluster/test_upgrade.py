@@ -60,18 +60,23 @@ def test_a_restart_needs_no_manageable_installation():
 def test_an_unrelated_project_named_windlass_is_rejected(tmp_path):
     files = {"windlass/commit.txt": "abc"}
     with pytest.raises(RolloutError, match="is not Windlass"):
-        Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass", "9", files)))
+        Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass_orchestrator", "9", files)))
     files["windlass_cluster/__init__.py"] = ""
-    assert Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass", "9", files))) == ("9", "abc")
+    assert Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass_orchestrator", "9", files))) == ("9", "abc")
 
 
 def test_a_wheel_of_the_core_alone_is_rejected(tmp_path):
     with pytest.raises(RolloutError, match=r"has only the core of Windlass.*give the root of the repository"):
-        Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass", "9+core", {"windlass/__init__.py": ""})))
+        Release.of_wheel(
+            Wheel.read(write_wheel(tmp_path, "windlass_orchestrator", "9+core", {"windlass/__init__.py": ""}))
+        )
 
 
 def test_a_machine_replaces_a_library_only_if_it_must():
-    own, library = {"filename": "windlass-9-py3-none-any.whl"}, {"filename": "click-9-cp311-abi3-linux_x86_64.whl"}
+    own, library = (
+        {"filename": "windlass_orchestrator-9-py3-none-any.whl"},
+        {"filename": "click-9-cp311-abi3-linux_x86_64.whl"},
+    )
     builds = [{"files": [own, library]}, {"files": [own], "provided": ["click>=9"]}]
     assert choose_build(builds, linux(click="8")) is builds[0]
     assert choose_build(builds, linux(click="9.1")) is builds[1]
@@ -84,9 +89,9 @@ def test_a_library_that_another_package_rejects_is_not_installed(tmp_path):
         with zipfile.ZipFile(small_wheel(tmp_path, *arguments)) as archive:
             archive.extractall(tmp_path / directory)
 
-    install("release", "windlass", "9")
+    install("release", "windlass_orchestrator", "9")
     install("release", "click", "9")
-    install("site", "windlass", "1", "click<9")
+    install("site", "windlass_orchestrator", "1", "click<9")
     install("site", "tolerant", "1", "click>=8", 'click<9; extra == "old"')
     check_dependents(tmp_path / "site", tmp_path / "release")
     install("site", "strict", "1", "click<9")

@@ -36,10 +36,16 @@ def test_a_platform_takes_the_wheels_that_its_machines_can_run(architecture, tag
 def site(tmp_path, monkeypatch):
     """The `site-packages` of an installed Windlass, with what pip adds."""
     site = tmp_path / "site"
-    with zipfile.ZipFile(write_wheel(tmp_path / "built", "windlass", "9", {"windlass/__init__.py": "code"})) as wheel:
+    with zipfile.ZipFile(
+        write_wheel(tmp_path / "built", "windlass_orchestrator", "9", {"windlass/__init__.py": "code"})
+    ) as wheel:
         wheel.extractall(site)
-    added = ["../bin/windlass", "windlass/__pycache__/__init__.cpython-311.pyc", "windlass-9.dist-info/INSTALLER"]
-    with (site / "windlass-9.dist-info/RECORD").open("a") as record:
+    added = [
+        "../bin/windlass",
+        "windlass/__pycache__/__init__.cpython-311.pyc",
+        "windlass_orchestrator-9.dist-info/INSTALLER",
+    ]
+    with (site / "windlass_orchestrator-9.dist-info/RECORD").open("a") as record:
         record.writelines(f"{name},,\n" for name in added)
     monkeypatch.setattr(windlass, "__file__", str(site / "windlass/__init__.py"))
     monkeypatch.setattr(sysconfig, "get_path", lambda _: str(site))
@@ -60,5 +66,5 @@ def test_a_missing_file_is_not_left_out(site, tmp_path):
 
 def test_an_editable_installation_is_built_from_its_clone(site, tmp_path):
     origin = {"url": (tmp_path / "my clone").as_uri(), "dir_info": {"editable": True}}
-    (site / "windlass-9.dist-info/direct_url.json").write_text(json.dumps(origin))
+    (site / "windlass_orchestrator-9.dist-info/direct_url.json").write_text(json.dumps(origin))
     assert own_source(tmp_path) == tmp_path / "my clone"

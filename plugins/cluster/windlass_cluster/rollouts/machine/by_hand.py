@@ -16,8 +16,7 @@ from windlass.cli.local.processes.records import ProcessRecord, is_server
 from windlass.config.cluster_plugins import read_entries
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.distributions import installed_distributions
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
-from windlass.version import __version__, commit, describe
+from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION, __version__, commit, describe
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts import wire
@@ -80,7 +79,7 @@ def _check_own_plugins(processes: ProcessTable) -> None:
 def _plugins_in(path: Iterable[str]) -> set[str]:
     distributions = installed_distributions(path)
     names = {canonicalize_name(one.name) for one in distributions if one.entry_points.select(group="windlass")}
-    return {name for name in names if name != OWN_DISTRIBUTION}
+    return names - {OWN_DISTRIBUTION, FORMER_DISTRIBUTION}
 
 
 def runs_other_python(processes: ProcessTable) -> bool:

@@ -15,8 +15,8 @@ from windlass.config.cluster_plugins import Entry, read_entries
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import ConfigError
 from windlass.files import make_directories, sync_directory, write_atomically
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.reports.publishing import CONTROL_PLANE
+from windlass.version import OWN_DISTRIBUTION
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.lifecycle.single_process import shareable_processes
 from windlass_cluster.resolving.environments import Environment, describe_environment, find_mismatch

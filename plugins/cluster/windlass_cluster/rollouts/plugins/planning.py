@@ -13,7 +13,7 @@ from windlass.cli.local import output
 from windlass.errors import PluginError
 from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.minimum_version import version_error
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
+from windlass.version import OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Build, describe_platform, find_mismatch, supports
 from windlass_cluster.resolving.platforms import Platform, environment_of
 from windlass_cluster.resolving.problem import Request

@@ -8,7 +8,7 @@ from typing import NamedTuple, Self
 from packaging.version import Version
 
 from windlass import version
-from windlass.plugin.loading.records import OWN_DISTRIBUTION
+from windlass.version import OWN_DISTRIBUTION
 from windlass_cluster.resolving.wheels import Wheel
 from windlass_cluster.rollouts.client import Machine
 from windlass_cluster.rollouts.model import Report, RolloutError

@@ -58,7 +58,7 @@ def test_a_bundle_has_each_platforms_wheels_and_the_images(bundle, tmp_path):
             "wheels/compiled-1-cp314-cp314-manylinux2014_x86_64.whl",
             "wheels/on_linux-1-py3-none-any.whl",
             "wheels/pip-99-py3-none-any.whl",
-            "wheels/windlass-1.0-py3-none-any.whl",
+            "wheels/windlass_orchestrator-1.0-py3-none-any.whl",
         ]
 
 

@@ -194,7 +194,7 @@ def test_load_runs_the_three_commands_without_an_index(installed, bundles):
     assert {call["index"] for call in calls} == {None}
     scratch = calls[0]["links"].removeprefix("file://").removesuffix("/wheels")
     assert [" ".join(call["arguments"]).replace(scratch, "") for call in calls] == [
-        "builtin:upgrade /wheels/windlass-2.0-py3-none-any.whl --if-outdated --data-dir=/data --no-backup",
+        "builtin:upgrade /wheels/windlass_orchestrator-2.0-py3-none-any.whl --if-outdated --data-dir=/data --no-backup",
         (
             f"plugins install --cluster --platform={HERE.machine} --python={HERE.python} --glibc=2.17 "
             "/wheels/pure-1-py3-none-any.whl[more] compiled==3 --data-dir=/data"

@@ -95,7 +95,7 @@ def test_an_installer_has_one_target_and_neither_plugins_nor_images(path, tmp_pa
     assert sorted(installer.manifest.sha256) == [
         "packages.txt",
         "wheels/lib-2-py3-none-any.whl",
-        "wheels/windlass-1.0-py3-none-any.whl",
+        "wheels/windlass_orchestrator-1.0-py3-none-any.whl",
     ]
 
 

@@ -132,7 +132,7 @@ def test_a_plugin_that_is_not_allowed_is_never_imported(tmp_path):
 def test_only_what_has_changed_is_fetched_and_watched(tmp_path, monkeypatch):
     monkeypatch.setattr(plugin_sets, "_checked", lambda _host, entries: entries)
     wheel, step = write_wheel(tmp_path, "sample", "1", plugin=""), PluginSets()
-    first = plugin_of(wheel.name, f"windlass-{__version__}-py3-none-any.whl")
+    first = plugin_of(wheel.name, f"windlass_orchestrator-{__version__}-py3-none-any.whl")
     host = host_of(tmp_path, wheel=wheel)
     step.apply(host, step.prepare(host, Rollout(plugins=(first,))))
     assert read_entries(host.data_dir.cluster_plugins)[0]["paths"] == [f"wheels/{'0' * 64}"]

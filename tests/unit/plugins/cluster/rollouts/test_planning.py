@@ -65,7 +65,7 @@ def index(tmp_path):
 @pytest.mark.parametrize(
     ("texts", "options", "message"),
     [
-        (["windlass"], {}, "is Windlass itself"),
+        (["windlass-orchestrator"], {}, "is Windlass itself"),
         (["demo", "demo"], {}, "named twice"),
         (["library"], {}, "is not a plugin"),
         (["windlass-queues"], {}, "the package windlass_queues is already a part of Windlass"),

@@ -32,6 +32,7 @@ MODULES += [f"plugin.{name}" for name in ("apiserver", "contexts", "formats", "n
 MODULES += [
     "errors",
     "aio",
+    "backoff",
     "clock",
     "logs",
     "tls",

@@ -10,7 +10,7 @@ from collections import Counter, deque
 from typing import NamedTuple
 
 from windlass.aio.turns import is_within_share
-from windlass.client.backoff import Backoff
+from windlass.backoff import Backoff, jittered
 from windlass.client.messages import HttpRequest
 from windlass.errors import UnavailableError
 
@@ -101,7 +101,7 @@ class InFlight:
 
     def release_after_backoff(self, flow: Flow) -> None:
         """Free the slot of a failed request after a pause. This paces all retries, however soon callers send them."""
-        asyncio.get_running_loop().call_later(self._backoff.next_seconds(), self.release, flow)
+        asyncio.get_running_loop().call_later(jittered(self._backoff.next_seconds()), self.release, flow)
 
     def close(self) -> None:
         """Fail the waiting requests."""

@@ -23,9 +23,9 @@ from windlass.apimachinery.label_index import Selection
 from windlass.apimachinery.meta import namespaced_name
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjectT_co, ObjView
+from windlass.backoff import doubled, jittered
 from windlass.boundary.callbacks import guarded_callback, guarded_index
 from windlass.client import request_metrics  # noqa: F401 - every process with an informer exports them
-from windlass.client.backoff import jittered
 from windlass.client.client import Client, WatchEvent, list_pages
 from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction
 from windlass.client.sharing import SharedParts
@@ -272,8 +272,7 @@ class Informer(Generic[ObjectT_co]):
         self._was_not_served.set()
 
     def _delay(self) -> float:
-        longest = min(MAX_DELAY_SECONDS, BASE_DELAY_SECONDS * 2.0 ** min(self._failures, 16))
-        return jittered(longest)
+        return jittered(doubled(BASE_DELAY_SECONDS, times=self._failures, max_seconds=MAX_DELAY_SECONDS))
 
     async def _relist(self) -> None:
         """List all pages and notify handlers of the differences from the cache."""

@@ -16,7 +16,7 @@ from typing import Any
 from prometheus_client import Counter
 
 from windlass.apimachinery.resource import Resource
-from windlass.client.backoff import jittered
+from windlass.backoff import doubled, jittered
 from windlass.client.client import Client
 from windlass.clock import Clock, rfc3339, rfc3339_micro
 from windlass.errors import AlreadyExistsError, ApiError, NotFoundError
@@ -216,7 +216,7 @@ class EventRecorder:
                     self._drop("refused")
                     log.warning("event_not_written", reason=record.key[-2], error=str(error))
                     return
-                await self._clock.sleep(jittered(min(2.0**attempt, MAX_RETRY_SECONDS)))
+                await self._clock.sleep(jittered(doubled(1.0, times=attempt, max_seconds=MAX_RETRY_SECONDS)))
             else:
                 self._counts["written"] += 1
                 return

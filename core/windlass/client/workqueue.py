@@ -9,6 +9,7 @@ import itertools
 from collections import deque
 
 from windlass.aio import wait_event, yield_to_loop
+from windlass.backoff import doubled
 from windlass.clock import Clock
 
 BASE_DELAY_SECONDS = 0.005
@@ -78,8 +79,7 @@ class WorkQueue:
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
         self._retried += 1
-        # The exponent is capped because a float power overflows after about 1,000 failures.
-        delay = max(at_least_seconds, min(self._max, self._base * 2.0 ** min(failures, 40)))
+        delay = max(at_least_seconds, doubled(self._base, times=failures, max_seconds=self._max))
         self.add_after(key, delay)
         return delay
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from prometheus_client import Counter
 
 from windlass.aio.escapes import in_own_task
+from windlass.backoff import doubled
 from windlass.clock import Clock
 from windlass.logs import get_logger
 
@@ -58,7 +59,7 @@ class Supervisor:
             failures = 0 if settled else failures + 1
             state.restarts += 1
             RESTARTS.labels(name).inc()
-            await self._clock.sleep(min(MAX_SECONDS, BASE_SECONDS * 2.0 ** min(failures, 10)))
+            await self._clock.sleep(doubled(BASE_SECONDS, times=failures, max_seconds=MAX_SECONDS))
 
     def statistics(self) -> dict[str, dict[str, object]]:
         """Return every loop's state by name."""

@@ -6,7 +6,7 @@ from windlass import ApiError, Clock, ConflictError, NotFoundError, Obj
 from windlass.aio import within
 from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apis.resources import LEASES
-from windlass.client.backoff import jittered
+from windlass.backoff import jittered
 from windlass.clock import housekeeping, rfc3339_micro
 from windlass.logs import get_logger
 

@@ -6,7 +6,7 @@ from typing import Any
 from windlass import ApiError, Clock, ConfigError, ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apis.resources import NODES
-from windlass.client.backoff import jittered
+from windlass.backoff import jittered
 from windlass.clock import housekeeping
 from windlass.errors import UnauthorizedError
 from windlass.logs import get_logger

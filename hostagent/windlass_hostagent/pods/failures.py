@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 
+from windlass.backoff import doubled
 from windlass_hostagent.pods.observation import Waiting
 from windlass_hostagent.pods.restart import INITIAL_SECONDS, MAX_SECONDS
 
@@ -42,7 +43,7 @@ class Failures:
         old = self.entries.get(container)
         delay = QUICK_RETRY_SECONDS
         if waiting.reason not in QUICK_RETRY_REASONS:
-            delay = min(old.delay_seconds * 2, MAX_SECONDS) if old else INITIAL_SECONDS
+            delay = doubled(old.delay_seconds, max_seconds=MAX_SECONDS) if old else INITIAL_SECONDS
         self.entries[container] = Failure(
             image, volume_image or image, waiting, now + delay, delay, now + SHOW_SECONDS, attempt
         )

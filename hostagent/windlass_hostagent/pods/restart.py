@@ -6,6 +6,8 @@ container has run for 10 min. It counts from the container's exit.
 
 from dataclasses import dataclass
 
+from windlass.backoff import doubled
+
 INITIAL_SECONDS = 10.0
 MAX_SECONDS = 300.0
 RESET_SECONDS = 600.0
@@ -32,7 +34,7 @@ def next_back_off(entry: BackOff | None, now: float) -> BackOff:
     """Return the entry after one more start (or failed pull) at `now`."""
     if entry is None or now - entry.updated_at > RESET_SECONDS:
         return BackOff(INITIAL_SECONDS, now)
-    return BackOff(min(entry.delay_seconds * 2, MAX_SECONDS), now)
+    return BackOff(doubled(entry.delay_seconds, max_seconds=MAX_SECONDS), now)
 
 
 def capped(entry: BackOff, max_seconds: float) -> BackOff:
@@ -54,4 +56,4 @@ def recovered_back_off(attempt: int, started_at: float) -> BackOff | None:
     """
     if attempt <= 0:
         return None
-    return BackOff(min(INITIAL_SECONDS * 2.0 ** (min(attempt, 10) - 1), MAX_SECONDS), started_at)
+    return BackOff(doubled(INITIAL_SECONDS, times=attempt - 1, max_seconds=MAX_SECONDS), started_at)

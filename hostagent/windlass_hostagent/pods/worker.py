@@ -13,7 +13,7 @@ from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to_loop
-from windlass.client.backoff import jittered
+from windlass.backoff import Backoff, jittered
 from windlass.clock import Ages, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
@@ -121,7 +121,7 @@ class PodWorker:
         self._arrived = None if sandboxes else context.clock.monotonic()
         """When the pod came to this agent. None once it has started, and for one that an earlier agent started."""
         self._ages = Ages(context.clock)
-        self._retry = RETRY_SECONDS
+        self._backoff = Backoff(RETRY_SECONDS, MAX_RETRY_SECONDS)
         self._is_queued = False
         """Whether the last sync ended with a wait for a start slot.
 
@@ -243,7 +243,7 @@ class PodWorker:
             try:
                 with reads_since(due_since):
                     wait = await self._sync()
-                self._retry = RETRY_SECONDS
+                self._backoff.reset()
             except Exception as error:  # noqa: BLE001 - one pod's failure must not stop the agent
                 wait = self._back_off(error)
             if not self._is_queued:
@@ -277,8 +277,7 @@ class PodWorker:
             error=str(error) or type(error).__name__,
             exc_info=None if expected else error,
         )
-        wait = self._retry
-        self._retry = min(self._retry * 2, MAX_RETRY_SECONDS)
+        wait = self._backoff.next_seconds()
         if isinstance(error, ApiError):  # all pods fail together while the API server is down
             wait = jittered(wait)
         return min(wait, self._active_seconds_left() or wait)

@@ -6,6 +6,7 @@ from functools import partial
 
 from windlass import Obj
 from windlass.aio.escapes import in_own_task
+from windlass.backoff import Backoff
 from windlass.boundary.calls import PluginCallError
 from windlass.client import Informer
 from windlass.plugin.node_workers import NodeWorker
@@ -79,11 +80,10 @@ class WorkerRunner:
             await self._run_until_success()
 
     async def _run_until_success(self) -> None:
-        retry_seconds = FIRST_RETRY_SECONDS
+        backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
         while True:
             self._due.clear()
             with suppress(PluginCallError), self._worker.calls.guard("run", ANY_ERROR):
                 await in_own_task(partial(self._worker.driver.run, self._node))
                 return
-            await self._node.clock.sleep(retry_seconds)
-            retry_seconds = min(retry_seconds * 2, MAX_RETRY_SECONDS)
+            await self._node.clock.sleep(backoff.next_seconds())

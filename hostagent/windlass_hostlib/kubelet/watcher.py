@@ -15,6 +15,7 @@ from typing import Any, Protocol
 from weakref import WeakValueDictionary
 
 from windlass.aio import wait_event
+from windlass.backoff import Backoff
 from windlass.clock import Clock
 from windlass.errors import ApiError, WindlassError
 from windlass.logs import get_logger
@@ -140,7 +141,7 @@ class PluginWatcher:
 
     async def _register(self, socket: Socket, entry: _Registration, clock: Clock) -> None:
         """Repeat the handshake until it succeeds."""
-        delay = FIRST_RETRY_SECONDS
+        backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
         while not entry.is_complete:
             try:
                 await self._shake_hands(socket, entry)
@@ -151,8 +152,7 @@ class PluginWatcher:
             entry.is_tried = True
             self.scan()
             if not entry.is_complete:
-                await clock.sleep(delay)
-                delay = min(delay * 2, MAX_RETRY_SECONDS)
+                await clock.sleep(backoff.next_seconds())
 
     async def _shake_hands(self, socket: Socket, entry: _Registration) -> None:
         """Register a socket's plugin and report the result to it. An outage of the API is not reported."""

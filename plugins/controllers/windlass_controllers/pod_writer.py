@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 
 from windlass import AlreadyExistsError, ApiError, Obj, RequestTimeoutError, UnavailableError
 from windlass.apis.resources import PODS
+from windlass.backoff import doubled
 from windlass.controllers.batches import slow_start
 from windlass.controllers.keyed import delete_existing
 from windlass.objects import random_suffix
@@ -58,7 +59,7 @@ class PodWriter:
                 uncertain = True
                 if attempt == CREATE_ATTEMPTS - 1:
                     raise
-                await self._clock.sleep(RETRY_SECONDS * 2**attempt)
+                await self._clock.sleep(doubled(RETRY_SECONDS, times=attempt))
         return await self._client.create(PODS, pod, namespace)
 
     async def delete_all(self, key: str, owner: Obj, pods: Sequence[Obj]) -> ApiError | None:

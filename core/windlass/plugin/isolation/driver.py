@@ -17,6 +17,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from windlass.backoff import doubled
 from windlass.boundary.calls import PLUGIN_FAILURES
 from windlass.errors import PluginError, WindlassError
 from windlass.logs import get_logger
@@ -169,10 +170,13 @@ class IsolatedDriver:
         self._peer = self._connection = self._serving = None
         if time.monotonic() - self._started > MAX_BACKOFF_SECONDS:
             self._exits = 0
-        wait = min(self._timeouts.backoff_seconds * 2 ** (self._exits - 1), MAX_BACKOFF_SECONDS) if self._exits else 0.0
+        wait = self._delay(self._exits - 1) if self._exits else 0.0
         self._exits += 1
         self._not_before = time.monotonic() + wait
         self._failed("process", f"its process exited with code {code}; restarting in {wait:g} s")
+
+    def _delay(self, doublings: int) -> float:
+        return doubled(self._timeouts.backoff_seconds, times=doublings, max_seconds=MAX_BACKOFF_SECONDS)
 
     async def _restart(self) -> None:
         left = self._not_before - time.monotonic()
@@ -182,7 +186,7 @@ class IsolatedDriver:
             await asyncio.to_thread(self._start)
         except PluginError as error:
             self._exits += 1
-            self._not_before = time.monotonic() + self._timeouts.backoff_seconds * 2**self._exits
+            self._not_before = time.monotonic() + self._delay(self._exits)
             raise self._error(str(error)) from error
 
     # -- calls

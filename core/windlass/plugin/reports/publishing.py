@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import PLUGINREPORTS
 from windlass.apis.windlass.names import AGENT, report_name
+from windlass.backoff import Backoff
 from windlass.boundary.failures import Failure
 from windlass.clock import Clock, housekeeping, rfc3339
 from windlass.errors import NotFoundError, WindlassError
@@ -140,20 +141,20 @@ async def _publish(
     clock = housekeeping(clock)
     published = None
     due = 0.0
-    retry_seconds = 1.0
+    backoff = Backoff(1.0, repeat_seconds)
     while True:
         report = build()
         if report != published or clock.monotonic() >= due:
             try:
                 await write(report)
             except (WindlassError, OSError) as error:
+                retry_seconds = backoff.next_seconds()
                 log.info("plugin_report_not_written", error=str(error), retry_seconds=retry_seconds)
                 await clock.sleep(retry_seconds)
-                retry_seconds = min(retry_seconds * 2, repeat_seconds)
                 continue
             published = report
             due = clock.monotonic() + repeat_seconds
-            retry_seconds = 1.0
+            backoff.reset()
         await clock.sleep(COMPARE_SECONDS)
 
 

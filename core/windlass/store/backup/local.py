@@ -16,6 +16,7 @@ from pathlib import Path
 
 import orjson
 
+from windlass.backoff import Backoff
 from windlass.clock import Clock
 from windlass.errors import BackupError, WindlassError
 from windlass.files import make_directories, sync_directory
@@ -66,11 +67,10 @@ class LocalBackups:
         """Take backups until cancelled."""
         self._counted_until = self._clock.monotonic()
         await self._clock.sleep(FIRST_SECONDS)
-        pause = CHECK_SECONDS
+        pauses = Backoff(CHECK_SECONDS, MAX_PAUSE_SECONDS)
         while True:
             if await self.sync():
-                await self._clock.sleep(max(pause, self._took_seconds * PAUSE_FACTOR))
-                pause = min(pause * 2, MAX_PAUSE_SECONDS)
+                await self._clock.sleep(max(pauses.next_seconds(), self._took_seconds * PAUSE_FACTOR))
             elif self.error:
                 await self._clock.sleep(max(CHECK_SECONDS, self._took_seconds * PAUSE_FACTOR))
             else:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from windlass import Clock, Obj
 from windlass.apimachinery.meta import key_of, labels_of
+from windlass.backoff import doubled
 from windlass.objects import get_controller_of
 from windlass_hostagent.eviction.disk.holdings import Holding, Kind
 
@@ -51,7 +52,7 @@ class Holds:
         if template is None:
             return
         earlier = self._holds.get(template)
-        seconds = min(earlier.seconds * 2, MAX_SECONDS) if earlier else FIRST_SECONDS
+        seconds = doubled(earlier.seconds, max_seconds=MAX_SECONDS) if earlier else FIRST_SECONDS
         wait = "the shortage has ended" if holding.kind is not Kind.POD else f"{seconds / 60:g} minutes have passed"
         if holding.kept_layers:
             wait += " and the shortage has ended"

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 from windlass import Clock, RuntimeDriverError
 from windlass.aio import every, first, wait_event, within
+from windlass.backoff import Backoff
 from windlass.boundary.calls import Boundary
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
@@ -121,15 +122,14 @@ class ExtraRuntime:
         await first(self._check_periodically(), self._follow_events())
 
     async def _start_until_success(self) -> None:
-        retry_seconds = RETRY_SECONDS
+        backoff = Backoff(RETRY_SECONDS, MAX_RETRY_SECONDS)
         seconds = QUERY_SECONDS
         began = self._clock.monotonic()
         while not await self._attempt(START, self._start, seconds):
             self.tried.set()
             if self._clock.monotonic() - began >= seconds:
                 seconds *= 2
-            await self._clock.sleep(retry_seconds)
-            retry_seconds = min(retry_seconds * 2, MAX_RETRY_SECONDS)
+            await self._clock.sleep(backoff.next_seconds())
             began = self._clock.monotonic()
         self.tried.set()
 

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from windlass import Obj, RuntimeDriverError
+from windlass.backoff import doubled
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import Resizing
 from windlass_hostagent.failpoints import fail_point
@@ -177,7 +178,8 @@ class Resizer:
         """Apply the allocation as far as that takes no restart. A failure is shown in the pod's conditions."""
         if self._allocation.generation is None:
             return
-        self.retry_seconds = min(2 * self.retry_seconds, MAX_RETRY_SECONDS) if self.retry_seconds else RETRY_SECONDS
+        previous = self.retry_seconds
+        self.retry_seconds = doubled(previous, max_seconds=MAX_RETRY_SECONDS) if previous else RETRY_SECONDS
         if observed.sandbox is None:
             return  # the pod's cgroup may outlast its sandbox, so it is changed under the next one
         try:

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from windlass import Clock
-from windlass.client.backoff import jittered
+from windlass.backoff import jittered
 from windlass.logs import get_logger
 
 ANNOUNCE_SECONDS = 1.0

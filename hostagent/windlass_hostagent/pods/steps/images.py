@@ -8,6 +8,7 @@ from functools import partial
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.aio import first
+from windlass.backoff import Backoff
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting, is_rate_limit
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver, is_host_image
@@ -295,10 +296,9 @@ async def _report_progress(context: AgentContext, pod: Obj, container: Obj) -> N
     """Record the progress of a pull until cancelled."""
     runtime = context.runtime
     image = container["image"]
-    seconds = FIRST_PROGRESS_SECONDS
+    pauses = Backoff(FIRST_PROGRESS_SECONDS, MAX_PROGRESS_SECONDS)
     while isinstance(runtime, PullReporting):
-        await context.clock.sleep(seconds)
-        seconds = min(2 * seconds, MAX_PROGRESS_SECONDS)
+        await context.clock.sleep(pauses.next_seconds())
         with suppress(RuntimeDriverError):
             if done := await runtime.pull_progress(image):
                 message = (

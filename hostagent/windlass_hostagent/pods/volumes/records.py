@@ -7,6 +7,7 @@ from pathlib import Path
 
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.backoff import doubled
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, VolumeUsage
 from windlass_hostagent.driver_calls import without_secret
 from windlass_hostagent.pod_fields import desired_resources
@@ -77,7 +78,7 @@ class PodVolume:
         self.error = error
         self.stale = True
         self.retry_at = now + self.delay_seconds
-        self.delay_seconds = min(self.delay_seconds * 2, MAX_RETRY_SECONDS)
+        self.delay_seconds = doubled(self.delay_seconds, max_seconds=MAX_RETRY_SECONDS)
 
     def not_granted(self, why: str, now: float) -> bool:
         """Record that another node has the volume. Return whether an Event is due."""

@@ -8,6 +8,7 @@ from collections.abc import Hashable, Iterable, Mapping
 from typing import NamedTuple
 
 from windlass import Clock
+from windlass.backoff import doubled
 
 FIRST_RETRY_SECONDS = 5.0
 MAX_RETRY_SECONDS = 900.0
@@ -88,4 +89,4 @@ class Schedule:
 
 
 def _back_off(failures: int, limit_seconds: float) -> float:
-    return min(FIRST_RETRY_SECONDS * 2.0 ** min(failures, 20), limit_seconds)
+    return doubled(FIRST_RETRY_SECONDS, times=failures, max_seconds=limit_seconds)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from windlass import ApiError, ControllerContext, NotFoundError, Obj
 from windlass.aio import wait_event
 from windlass.apis.resources import SECRETS
+from windlass.backoff import Backoff
 from windlass.logs import get_logger
 from windlass_notify import delivery
 from windlass_notify.api import Change, change_status
@@ -41,7 +42,7 @@ class TargetWorker:
         now = self._clock.monotonic()
         self._next_attempt = now
         self._bucket_full_at = now
-        self._retry_seconds = FIRST_RETRY_SECONDS
+        self._backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -114,11 +115,10 @@ class TargetWorker:
             error = await self._sender.send(url, content | {"title": f"[{self._name}] {content['title']}"})
         if error in delivery.DELIVERED:
             pause = 0.0 if content else HEARTBEAT_SECONDS
-            self._retry_seconds = FIRST_RETRY_SECONDS
+            self._backoff.reset()
         else:
             log.warning("notification_failed", target=self._name, error=error)
-            pause = self._retry_seconds
-            self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
+            pause = self._backoff.next_seconds()
         self._next_attempt = self._clock.monotonic() + pause
         return error
 

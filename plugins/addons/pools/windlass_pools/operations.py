@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from windlass import Clock, WindlassError
+from windlass.backoff import doubled
 
 T = TypeVar("T")
 FIRST_RETRY_SECONDS = 10.0
@@ -14,7 +15,7 @@ MAX_RETRY_SECONDS = 1800.0
 
 def backoff_seconds(failures: int, most: float = MAX_RETRY_SECONDS) -> float:
     """Return the pause after so many failures in a row."""
-    return float(min(most, FIRST_RETRY_SECONDS * 2 ** min(failures - 1, 16)))
+    return doubled(FIRST_RETRY_SECONDS, times=failures - 1, max_seconds=most)
 
 
 @dataclass

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from windlass import ObjView
+from windlass.backoff import doubled
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
 from windlass_kinds.objects.workloads import admitted_pods
 from windlass_queues import jobs
@@ -87,7 +88,7 @@ class Workload:
     def back_off(self, wait: Wait, now: float, first_seconds: float, max_seconds: float) -> None:
         """Start no pod for a time that doubles with each attempt."""
         self.backoff = wait
-        self.retry_at = now + min(first_seconds * 2 ** min(self.attempts, 16), max_seconds)
+        self.retry_at = now + doubled(first_seconds, times=self.attempts, max_seconds=max_seconds)
         self.attempts += 1
 
     def stop(self, placements: Sequence[Placement], cause: StopCause) -> None:

@@ -11,6 +11,7 @@ from typing import Any
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES
+from windlass.backoff import doubled
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.rollout_default import Default
 from windlass.client import Client
@@ -45,7 +46,7 @@ async def run(client: Client, section: Mapping[str, Any], *, is_manager: bool) -
             retry_seconds = FIRST_RETRY_SECONDS
         except (WindlassError, OSError) as error:
             log.debug("rollout_not_watched", error=str(error), retry_seconds=retry_seconds)
-            retry_seconds = min(retry_seconds * 2, MAX_RETRY_SECONDS)
+            retry_seconds = doubled(retry_seconds, max_seconds=MAX_RETRY_SECONDS)
         await asyncio.sleep(retry_seconds)
 
 

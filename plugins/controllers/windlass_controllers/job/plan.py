@@ -7,6 +7,7 @@ from itertools import islice
 from typing import Any
 
 from windlass import Obj
+from windlass.backoff import doubled
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import find_condition, is_condition_true, remove_condition, set_condition
 from windlass_controllers.job.indexes import IndexSet, index_of, parse_indexes
@@ -239,7 +240,7 @@ def backoff_seconds(failures: int, last_failure: str, age: Age) -> float:
     """Return how long to wait before a failed pod is replaced: 10 s after the first failure, doubling to 10 min."""
     if failures <= 0 or not last_failure:
         return 0.0
-    delay: float = min(FIRST_DELAY_SECONDS * 2 ** min(failures - 1, 10), MAX_DELAY_SECONDS)
+    delay = doubled(FIRST_DELAY_SECONDS, times=failures - 1, max_seconds=MAX_DELAY_SECONDS)
     return max(0.0, delay - age(last_failure))
 
 

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from windlass.backoff import doubled
 from windlass_network.wireguard.device import Session
 from windlass_network.wireguard.plan import Endpoint, Member
 
@@ -78,7 +79,7 @@ class Path:
             )
         if _is_relayed(self.working) and peer.candidates and now >= self.next_at:
             self.next_at = now + self.retry_seconds
-            self.retry_seconds = min(2 * self.retry_seconds, MAX_RETRY_SECONDS)
+            self.retry_seconds = doubled(self.retry_seconds, max_seconds=MAX_RETRY_SECONDS)
             return Step(tries=peer.candidates)
         return Step(probes=now - self.heard_at >= PROBE_AFTER_SECONDS)
 

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequenc
 from typing import Any
 
 from windlass import RuntimeDriverError
+from windlass.backoff import Backoff
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ExecResult, ExecTimeoutError
 from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, DockerEngine
@@ -240,14 +241,13 @@ class Processes:
 
     async def _exit_code(self, exec_id: str) -> int:
         """Poll for the exit code. Docker records it just after the output has ended, so the first polls are quick."""
-        pause = FIRST_POLL_SECONDS
+        backoff = Backoff(FIRST_POLL_SECONDS, MAX_POLL_SECONDS)
         while True:
             found = await self._inspect(exec_id)
             if not found.get("Running"):
                 code = found.get("ExitCode")
                 return 137 if code is None else int(code)
-            await asyncio.sleep(pause)
-            pause = min(pause * 2, MAX_POLL_SECONDS)
+            await asyncio.sleep(backoff.next_seconds())
 
     async def _pid(self, exec_id: str, *, or_exited: bool = False) -> int:
         """Return a command's pid once it has started. After its exit, return 0 unless `or_exited` is set."""
@@ -294,13 +294,12 @@ class Processes:
 
     async def _resize(self, path: str, width: int, height: int) -> None:
         """Set a terminal's size, and retry while the command is still starting."""
-        pause = FIRST_POLL_SECONDS
+        backoff = Backoff(FIRST_POLL_SECONDS)
         for _ in range(RESIZE_TRIES):
             try:
                 await self._engine.request("POST", f"{path}/resize", params={"w": str(width), "h": str(height)})
             except DockerApiError as error:
                 log.debug("resize_refused", error=str(error.explanation))
-                await asyncio.sleep(pause)
-                pause *= 2
+                await asyncio.sleep(backoff.next_seconds())
             else:
                 return

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from windlass.aio import within
 from windlass.apis.resources import PODS
+from windlass.backoff import doubled
 from windlass.clock import Clock
 from windlass.errors import ConflictError, ForbiddenError, InvalidError, NotFoundError, WindlassError
 from windlass.logs import get_logger
@@ -110,7 +111,7 @@ class Binder:
                 break
             except Exception as error:  # noqa: BLE001 - retried, then reported with the first error
                 logger.warning("pod cannot be read", pod=pod.key, problem=repr(error))
-                await self._clock.sleep(2.0**attempt)
+                await self._clock.sleep(doubled(1.0, times=attempt))
                 continue
             bound = obj["metadata"].get("uid") == pod.uid and obj.get("spec", {}).get("nodeName") == node_name
             return SUCCESS if bound else PluginStatus(Code.ERROR, problem)

@@ -15,6 +15,7 @@ from enum import StrEnum
 from typing import Any
 
 from windlass.aio import each
+from windlass.backoff import doubled
 from windlass.clock import Clock
 from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
 from windlass.plugin.interfaces.scheduler import Code, PluginStatus
@@ -304,9 +305,8 @@ class SchedulingQueue:
             self._enter(queued)
 
     def _set_backoff(self, queued: QueuedPod) -> None:
-        # The exponent is capped because a float power overflows after about 1,000 attempts.
-        seconds = INITIAL_BACKOFF_SECONDS * 2.0 ** min(queued.attempts - 1, 16)
-        queued.backoff_until = self._clock.monotonic() + min(seconds, MAX_BACKOFF_SECONDS)
+        seconds = doubled(INITIAL_BACKOFF_SECONDS, times=queued.attempts - 1, max_seconds=MAX_BACKOFF_SECONDS)
+        queued.backoff_until = self._clock.monotonic() + seconds
 
     def _enter(self, queued: QueuedPod) -> None:
         status = self._pre_enqueue(queued.pod)

@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from windlass.client.backoff import Backoff
+from windlass.backoff import Backoff
 from windlass.client.failover import PROBE_SECONDS, Failover
 from windlass.client.in_flight import Flow, InFlight
 from windlass.client.messages import HttpRequest
@@ -153,12 +153,3 @@ async def test_a_request_waits_as_long_as_the_server_responds(background):
     assert not waiting.done()
     with pytest.raises(UnavailableError, match="has served none"):
         await waiting
-
-
-def test_delays_double_up_to_a_limit_and_differ():
-    backoff = Backoff(1, 4)
-    for longest in (1, 2, 4, 4):
-        assert longest / 2 <= backoff.next_seconds() <= longest
-    assert len({backoff.next_seconds() for _ in range(2000)}) > 1
-    backoff.reset()
-    assert backoff.next_seconds() <= 1

@@ -162,6 +162,22 @@ async def test_one_that_keeps_dying_is_started_later_each_time(start):
             await driver.add("a", "")
 
 
+async def test_one_that_cannot_start_again_is_retried_within_a_minute(start, monkeypatch):
+    driver = start(backoff_seconds=1000.0)
+    with pytest.raises(NetworkDriverError, match="closed the connection"):
+        await driver.add("exit", "")
+
+    def fail():
+        raise PluginError("its device is missing")
+
+    monkeypatch.setattr(driver, "_start", fail)
+    with pytest.raises(NetworkDriverError, match="its device is missing"):
+        await driver.add("a", "")
+    with pytest.raises(NetworkDriverError, match="restarting in") as caught:
+        await driver.add("a", "")
+    assert 0 < float(str(caught.value).split()[-2]) <= 60
+
+
 async def test_one_that_cannot_be_built_is_an_error_that_names_it(start):
     with pytest.raises(PluginError, match="plugin odd: broken cannot be built: ZeroDivisionError"):
         start("broken")

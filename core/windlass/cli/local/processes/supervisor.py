@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.aio.liveness import CHECK_SECONDS, HUNG_SECONDS, Silence, kill_hung, last_beat
+from windlass.backoff import doubled
 from windlass.cli.local.processes.control import REVISION, SOCKET
 from windlass.cli.local.processes.records import ProcessRecord, Records
 from windlass.clock import rfc3339
@@ -63,7 +64,7 @@ def next_delay(previous_seconds: float, ran_seconds: float, *, clean: bool = Fal
     least = CLEAN_EXIT_DELAY_SECONDS if clean else FIRST_DELAY_SECONDS
     if ran_seconds >= STABLE_SECONDS:
         return least
-    return min(MAX_DELAY_SECONDS, max(least, previous_seconds * 2))
+    return max(least, doubled(previous_seconds, max_seconds=MAX_DELAY_SECONDS))
 
 
 def _log(event: str, **fields: Any) -> None:

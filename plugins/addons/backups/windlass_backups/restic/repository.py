@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote
 
+from windlass.backoff import Backoff
 from windlass_backups.restic.errors import ResticError, failure
 from windlass_backups.restic.process import Command, anonymous_file, run
 from windlass_backups.restic.roots import apply_root, describe_root
@@ -237,18 +238,17 @@ class Repository:
         """Run a command. While the repository is locked, remove the stale locks and try again."""
         cache = "--no-cache" if self.cache is None else f"--cache-dir={self.cache}"
         deadline = time.monotonic() + self.lock_wait_seconds
-        delay_seconds = 0.0
+        backoff = Backoff(1, 31)
         while True:
             try:
                 return await run(self.url, self.secret, replace(command, arguments=[cache, *command.arguments]))
             except ResticError as error:
                 # The lock may be stale, so the first failure is retried even with no time to wait.
-                has_timed_out = delay_seconds > 0 and time.monotonic() > deadline
+                has_timed_out = backoff.attempts > 0 and time.monotonic() > deadline
                 if error.reason != "Locked" or has_timed_out:
                     raise
-            await asyncio.sleep(delay_seconds)
+            await asyncio.sleep(backoff.next_seconds() - 1)  # the first retry is immediate
             await run(self.url, self.secret, Command([cache, "unlock"]))
-            delay_seconds = min(2 * delay_seconds + 1, 30)
 
 
 def _has_files(directory: Path) -> bool:

@@ -8,6 +8,7 @@ import orjson
 
 from windlass import ApiError, Clock
 from windlass.aio import wait_event
+from windlass.backoff import Backoff
 from windlass.client import Client
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
@@ -126,7 +127,7 @@ class Reporter:
     async def run(self, client: Client) -> None:
         """Report until cancelled."""
         kept_due = 0.0
-        retry = 1.0
+        backoff = Backoff(1.0, MAX_RETRY_SECONDS)
         while True:
             self.due.clear()
             try:
@@ -136,14 +137,14 @@ class Reporter:
                     kept_due = self._clock.monotonic() + KEPT_SECONDS
             except (ApiError, OSError) as error:
                 is_unsupported = isinstance(error, ApiError) and error.code in (403, 404)
-                is_repeated = retry > 1
+                is_repeated = backoff.attempts > 0
                 write_log = log.debug if is_unsupported or is_repeated else log.warning
                 write_log("usage_not_reported", error=str(error))
+                retry = backoff.next_seconds()
                 await housekeeping(self._clock).sleep(UNSUPPORTED_RETRY_SECONDS if is_unsupported else retry)
                 kept_due = 0.0
-                retry = min(retry * 2, MAX_RETRY_SECONDS)
             else:
-                retry = 1.0
+                backoff.reset()
                 await wait_event(self.due, housekeeping(self._clock), kept_due - self._clock.monotonic())
                 await self._clock.sleep(BATCH_SECONDS)
 

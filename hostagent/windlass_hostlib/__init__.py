@@ -2,5 +2,6 @@
 
 Three packages are public: `hostnet` has IP addresses and firewalls, `workers` extends node workers, and `kubelet` talks
 to CSI drivers and device plugins. `grpc_calls` sends their requests and those for CRI runtimes.
-`reachability` probes the other machines, and `tool_input` passes scripts to tools.
+`copying` copies volumes that are in use, `reachability` probes the other machines, and `tool_input` passes scripts to
+tools.
 """

@@ -12,8 +12,6 @@ from windlass.aio import first
 from windlass.clock import rfc3339
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
-from windlass_backups.copying.mirror import consistent_mirror
-from windlass_backups.copying.rclone import is_rclone_mount
 from windlass_backups.names import MAX_MESSAGE_CHARACTERS, Method
 from windlass_backups.node import footprint
 from windlass_backups.node.commands import Commands
@@ -21,6 +19,8 @@ from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task
 from windlass_backups.restic.repository import Repository
 from windlass_backups.wording import describe_unsent
+from windlass_hostlib.copying.mirror import consistent_mirror
+from windlass_hostlib.copying.rclone import is_rclone_mount
 
 MAX_PAUSE_SECONDS = 30.0
 

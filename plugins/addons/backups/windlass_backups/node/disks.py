@@ -14,9 +14,9 @@ from typing import TypeVar
 from windlass.aio import first
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.node_workers import WorkerNode
-from windlass_backups.copying.rclone import is_rclone_mount
 from windlass_backups.node.task import TaskError
 from windlass_backups.wording import FREE_SPACE_ADVICE
+from windlass_hostlib.copying.rclone import is_rclone_mount
 
 Result = TypeVar("Result")
 

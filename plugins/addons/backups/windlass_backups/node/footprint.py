@@ -6,8 +6,8 @@ from dataclasses import astuple, dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs import trees
-from windlass_backups.copying.content import data_extents
-from windlass_backups.copying.passes import key_of, opened
+from windlass_hostlib.copying.content import data_extents
+from windlass_hostlib.copying.passes import key_of, opened
 
 TAG = "footprint"
 BLOCK_BYTES = 4096

@@ -8,14 +8,14 @@ from threading import Event
 
 from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.plugin.hostfs.threads import in_own_thread
-from windlass_backups.copying.mirror import remove_mirrors
-from windlass_backups.copying.plain_files import copy_files, find_losses
 from windlass_backups.names import UNSENT_WRITES
 from windlass_backups.node.disks import Disk
+from windlass_backups.node.plain_files import copy_files, find_losses
 from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.storage_classes import keeps_empty_directories
 from windlass_backups.wording import describe_unsent
+from windlass_hostlib.copying.mirror import remove_mirrors
 from windlass_kinds.objects.volumes import storage_class_of
 
 MAX_EXAMPLES = 3

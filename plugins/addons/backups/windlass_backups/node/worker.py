@@ -12,13 +12,13 @@ from windlass.aio import first
 from windlass.logs import get_logger
 from windlass.objects import annotations_of
 from windlass.plugin.node_workers import WorkerNode
-from windlass_backups.copying.mirror import remove_mirrors
 from windlass_backups.names import BACKUPS, ON_NODE, RESTORES, TASK, Phase, phase_of
 from windlass_backups.node.backup import Backups
 from windlass_backups.node.commands import Commands
 from windlass_backups.node.restore import restore
 from windlass_backups.node.task import RETRY_SECONDS, Task, TaskError, WithdrawnError
 from windlass_backups.restic.errors import ResticError
+from windlass_hostlib.copying.mirror import remove_mirrors
 
 # Of each kind, so that no restore waits for backups.
 MAX_CONCURRENT = 2

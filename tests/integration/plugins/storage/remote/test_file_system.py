@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.remote_mounts import DATA, files_in, remote_volume
-from windlass_backups.copying.passes import Passes
+from windlass_hostlib.copying.passes import Passes
 
 pytestmark = [pytest.mark.root, pytest.mark.rclone]
 

@@ -13,8 +13,8 @@ from tests.support.waiting import wait_until
 from windlass import VolumeDriverError
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.volume_secrets import using_secret
-from windlass_backups.copying.mirror import consistent_mirror
 from windlass_backups.node.disks import Disk
+from windlass_hostlib.copying.mirror import consistent_mirror
 from windlass_storage.remote import calls, programs
 from windlass_storage.remote.rclone import daemon
 from windlass_storage.remote.rclone import mounts as rclone_mounts

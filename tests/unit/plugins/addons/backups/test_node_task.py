@@ -13,13 +13,13 @@ from windlass.plugin.interfaces.runtime import ExecResult, ExecTimeoutError
 from windlass.plugin.node_workers import ClaimMount, holder_pod_spec
 from windlass.testing.clock import FakeClock
 from windlass_backups import names
-from windlass_backups.copying.passes import opened
 from windlass_backups.kinds.tasks import _percent_done
 from windlass_backups.node import backup, footprint
 from windlass_backups.node.access import TaskAuthorizer
 from windlass_backups.node.commands import MAX_ATTEMPTS, Commands
 from windlass_backups.node.task import Task, TaskError, WithdrawnError
 from windlass_backups.node.worker import Worker
+from windlass_hostlib.copying.passes import opened
 
 NODE = UserInfo("system:node:node1", groups=("system:nodes",))
 

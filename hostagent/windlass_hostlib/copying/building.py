@@ -8,7 +8,7 @@ import os
 import stat
 from pathlib import Path
 
-from windlass_backups.copying.passes import Inode, Listing
+from windlass_hostlib.copying.passes import Inode, Listing
 
 
 def build_tree(listing: Listing, store: Path, tree: Path) -> None:

@@ -1,4 +1,4 @@
-"""The process that copies: `python -m windlass_backups.copying.program SOURCE STORE MIRROR SPARE_BYTES [paused|live]`.
+"""The process that copies: `python -m windlass_hostlib.copying.program SOURCE STORE MIRROR SPARE_BYTES [paused|live]`.
 
 It prints a line when it is ready for the pause, reads one when the application is paused, and prints another when that
 may resume. It exits as soon as its standard input closes, because the agent has died.
@@ -15,9 +15,9 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from windlass.plugin.hostfs import trees
-from windlass_backups.copying import content
-from windlass_backups.copying.building import build_tree
-from windlass_backups.copying.passes import Passes
+from windlass_hostlib.copying import content
+from windlass_hostlib.copying.building import build_tree
+from windlass_hostlib.copying.passes import Passes
 
 MAX_LIVE_PASSES = 6
 SHORT_PASS_SECONDS = 0.05

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from threading import Event
 
-from windlass_backups.copying.passes import PORTABLE_ATTRIBUTES
+from windlass_hostlib.copying.passes import PORTABLE_ATTRIBUTES
 
 CHUNK_BYTES = 1 << 20
 

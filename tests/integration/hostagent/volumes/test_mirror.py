@@ -19,10 +19,10 @@ import pytest
 from tests.support.needs import unavailable
 from windlass.errors import BackupError
 from windlass.plugin.hostfs import trees
-from windlass_backups.copying import content, program, timestamps
-from windlass_backups.copying.building import build_tree
-from windlass_backups.copying.mirror import PROGRAM, consistent_mirror
-from windlass_backups.copying.passes import Passes
+from windlass_hostlib.copying import content, program, timestamps
+from windlass_hostlib.copying.building import build_tree
+from windlass_hostlib.copying.mirror import PROGRAM, consistent_mirror
+from windlass_hostlib.copying.passes import Passes
 
 PLENTY = 1 << 40
 SECRET = b"outside the volume"
@@ -304,7 +304,7 @@ def test_the_copying_process_exits_with_the_agent(volume, tmp_path):
 
 def test_a_volume_that_hangs_is_an_error(volume, tmp_path):
     script = (
-        "import signal, sys; from windlass_backups.copying import program; program.STALL_SECONDS = 0.05;"
+        "import signal, sys; from windlass_hostlib.copying import program; program.STALL_SECONDS = 0.05;"
         "program.check_space = lambda *_: signal.pause(); program._main(*sys.argv[1:])"
     )
     command = [sys.executable, "-c", script, volume, tmp_path / "store", tmp_path / "mirror", str(PLENTY)]

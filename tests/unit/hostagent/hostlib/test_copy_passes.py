@@ -9,9 +9,9 @@ from unittest.mock import Mock
 import pytest
 
 from windlass.plugin.hostfs import trees
-from windlass_backups.copying import passes as passes_module
-from windlass_backups.copying import program
-from windlass_backups.copying.passes import Passes, key_of
+from windlass_hostlib.copying import passes as passes_module
+from windlass_hostlib.copying import program
+from windlass_hostlib.copying.passes import Passes, key_of
 
 
 @pytest.fixture

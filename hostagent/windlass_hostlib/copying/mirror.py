@@ -13,7 +13,7 @@ from windlass.errors import BackupError
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.threads import in_own_thread
 
-PROGRAM = (sys.executable, "-P", "-m", "windlass_backups.copying.program")
+PROGRAM = (sys.executable, "-P", "-m", "windlass_hostlib.copying.program")
 EXIT_SECONDS = 10.0
 Pause = Callable[[], AbstractAsyncContextManager[object]]
 

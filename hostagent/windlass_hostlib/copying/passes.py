@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs import trees
-from windlass_backups.copying import content, timestamps
-from windlass_backups.copying.rclone import is_rclone_mount
+from windlass_hostlib.copying import content, timestamps
+from windlass_hostlib.copying.rclone import is_rclone_mount
 
 PORTABLE_ATTRIBUTES = ("user.", "trusted.", "security.", "system.posix_acl_")
 """The others belong to one type of file system."""

@@ -28,6 +28,7 @@ from windlass.client.access.wire import keep_alive
 from windlass.client.in_flight import Flow, InFlight, flow_of
 from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, error_of
 from windlass.client.request_counts import NO_RESPONSE, REQUESTS
+from windlass.client.socks import SocksConnector, TunnelError, is_socks
 from windlass.errors import ApiError, UnavailableError
 from windlass.parts import LOCAL_SERVERS, PARTS
 from windlass.tls import client_context
@@ -43,16 +44,26 @@ OVERLOAD_STATUSES = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABL
 CONNECTION_ERRORS = (aiohttp.ClientError, asyncio.IncompleteReadError, OSError)
 
 
-class _Connector(aiohttp.TCPConnector):
+class _Connector(SocksConnector):
     """Opens a few connections at a time, so that a burst of TLS handshakes cannot make all of them time out.
 
     The wait is not part of the connect timeout, and ends when a connection becomes idle. So the established
     connections stay in use while the server is too busy for handshakes.
     """
 
-    def __init__(self, socket_factory: Callable[[Any], socket.socket], idle_seconds: float) -> None:
+    def __init__(
+        self, on_open: Callable[[socket.socket], socket.socket], idle_seconds: float, proxy_url: str = ""
+    ) -> None:
         # aiohttp's limit would count watches, which never end. `InFlight` limits the other requests.
-        super().__init__(limit=0, limit_per_host=0, keepalive_timeout=idle_seconds, socket_factory=socket_factory)
+        super().__init__(
+            lambda _: proxy_url,
+            on_open,
+            limit=0,
+            limit_per_host=0,
+            keepalive_timeout=idle_seconds,
+            socket_factory=lambda address: on_open(socket.socket(*address[:3])),
+        )
+        self._on_open = on_open
         self._connecting = 0
         self._queue = asyncio.Lock()
         self._changed = asyncio.Event()
@@ -94,10 +105,6 @@ class _Connector(aiohttp.TCPConnector):
 class _LocalConnector(_Connector):
     """Connects to a server in this process without TCP and encryption. See `windlass.serving.same_process`."""
 
-    def __init__(self, on_open: Callable[[socket.socket], socket.socket], idle_seconds: float) -> None:
-        super().__init__(lambda address: on_open(socket.socket(*address[:3])), idle_seconds)
-        self._on_open = on_open
-
     async def _create_connection(self, req: aiohttp.ClientRequest, *args: Any, **kwargs: Any) -> Any:
         connection = _connect_locally(req)
         if connection is None:
@@ -115,26 +122,6 @@ def _connect_locally(request: aiohttp.ClientRequest) -> socket.socket | None:
         return connect(request.ssl, request.server_hostname or host)
     except OSError:
         return None
-
-
-class _SocksConnector(_Connector):
-    """Connects through the SOCKS5 proxy at `proxy_url`."""
-
-    def __init__(self, proxy_url: str, on_open: Callable[[socket.socket], socket.socket], idle_seconds: float) -> None:
-        super().__init__(lambda address: socket.socket(*address[:3]), idle_seconds)
-        self._proxy_url = proxy_url
-        self._on_open = on_open
-
-    async def _create_connection(self, req: aiohttp.ClientRequest, *_: Any, **__: Any) -> Any:
-        from windlass.client.access.socks import open_tunnel  # noqa: PLC0415 - few users have such a proxy
-
-        host = req.url.raw_host or ""
-        tunnel = self._on_open(await open_tunnel(self._proxy_url, host, req.url.port or 0, CONNECT_SECONDS))
-        tls: Any = {"ssl": req.ssl, "server_hostname": req.server_hostname or host} if req.is_ssl() else {}
-        try:
-            return (await self._loop.create_connection(self._factory, sock=tunnel, **tls))[1]
-        except OSError as error:
-            raise unreachable(str(req.url), error, self._proxy_url) from error
 
 
 class HttpTransport:
@@ -320,17 +307,13 @@ class HttpTransport:
 
     def _current_session(self) -> aiohttp.ClientSession:
         if self._session is None:
-            proxy_url = self._options.proxy_url
+            proxy_url = self._options.proxy_url or ""
             idle_seconds = RESERVED_IDLE_SECONDS if self._is_reserved else IDLE_SECONDS
-            if proxy_url and proxy_url.lower().startswith("socks5:"):
-                self._connector = _SocksConnector(proxy_url, self._track, idle_seconds)
-                proxy_url = None
-            elif PARTS and not proxy_url:
-                self._connector = _LocalConnector(self._track, idle_seconds)
-            else:
-                self._connector = _Connector(lambda address: self._track(socket.socket(*address[:3])), idle_seconds)
+            connector = _LocalConnector if PARTS and not proxy_url else _Connector
+            self._connector = connector(self._track, idle_seconds, proxy_url)
+            http_proxy = proxy_url if proxy_url and not is_socks(proxy_url) else None
             self._session = aiohttp.ClientSession(
-                connector=self._connector, proxy=proxy_url, middlewares=[_raise_rejection]
+                connector=self._connector, proxy=http_proxy, middlewares=[_raise_rejection]
             )
         return self._session
 
@@ -366,6 +349,9 @@ class HttpTransport:
         except aiohttp.ClientHttpProxyError as error:
             self.on_failure()
             raise unreachable(self.server, f"it responded with {error.status}", self._options.proxy_url) from error
+        except TunnelError as error:
+            self.on_failure()
+            raise unreachable(self.server, str(error), self._options.proxy_url) from error
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
             self.on_failure()
             raise unreachable(self.server, error, self._options.proxy_url) from error

@@ -30,11 +30,6 @@ def is_loopback(host: str) -> bool:
         return False
 
 
-def is_socks(proxy_url: str) -> bool:
-    """Return whether a proxy's URL has one of the two SOCKS schemes that Go supports."""
-    return proxy_url.lower().startswith(("socks5://", "socks5h://"))
-
-
 @dataclass(frozen=True, slots=True)
 class Endpoint:
     """A server for a registry's images. `api_url` ends in `/v2`, or in the path below it that a mirror was given."""

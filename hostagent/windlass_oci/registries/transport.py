@@ -14,6 +14,7 @@ from yarl import URL
 from windlass import Clock, __version__
 from windlass.apimachinery.parsing import go_json
 from windlass.apimachinery.parsing.retry_after import parse_retry_after
+from windlass.client.socks import SocksConnector, TunnelError, is_socks
 from windlass.tls import client_context
 from windlass_oci.registries.errors import (
     NoTlsError,
@@ -23,7 +24,7 @@ from windlass_oci.registries.errors import (
     UnreachableError,
     quoted,
 )
-from windlass_oci.registries.settings import RegistrySettings, is_socks
+from windlass_oci.registries.settings import RegistrySettings
 
 CONNECT_SECONDS = 15.0
 STALL_SECONDS = 60.0
@@ -56,7 +57,7 @@ class Transport:
         """Open a pool. The CA file is read each time, so a new one needs no restart."""
         context = await asyncio.to_thread(_tls_context, ca_file)
         async with aiohttp.ClientSession(
-            connector=_connector(network.settings, context),
+            connector=SocksConnector(network.settings.proxy_for, ssl=context),
             timeout=aiohttp.ClientTimeout(connect=CONNECT_SECONDS, sock_read=network.stall_seconds),
             headers=HEADERS,
             cookie_jar=aiohttp.DummyCookieJar(),
@@ -104,6 +105,8 @@ class Transport:
                 return UnreachableError(f"cannot connect to {target}: {_os_message(cause)}")
             case aiohttp.ClientHttpProxyError(status=status):
                 return UnreachableError(f"the proxy did not connect to {host}: {_status_line(status)}")
+            case TunnelError():
+                return UnreachableError(f"the proxy did not connect to {host}: {error}")
             case aiohttp.ConnectionTimeoutError():
                 return UnreachableError(f"cannot connect to {host}: no response within {CONNECT_SECONDS:g} s")
             case TimeoutError():
@@ -131,14 +134,6 @@ def _is_over_quota(response: aiohttp.ClientResponse, explanation: str) -> bool:
         return False
     remaining = response.headers.get("RateLimit-Remaining", "").partition(";")[0]
     return remaining == "0" or "pull rate limit" in explanation.lower()
-
-
-def _connector(settings: RegistrySettings, context: ssl.SSLContext) -> aiohttp.TCPConnector:
-    if not any(map(is_socks, settings.proxies.values())):
-        return aiohttp.TCPConnector(ssl=context)
-    from windlass_oci.registries.socks import SocksConnector  # noqa: PLC0415 - few nodes have such a proxy
-
-    return SocksConnector(settings, context)
 
 
 async def read_at_most(response: aiohttp.ClientResponse, limit: int) -> bytes:

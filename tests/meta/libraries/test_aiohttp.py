@@ -1,4 +1,4 @@
-"""The client's connectors and that of image pulls override `_create_connection`, and use `_factory` and `_loop`.
+"""The client's connectors override `_create_connection`, and use `_factory`, `_loop` and `_get_ssl_context`.
 
 If aiohttp stopped calling that method, their requests would bypass the proxy.
 """

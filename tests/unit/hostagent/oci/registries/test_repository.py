@@ -249,8 +249,10 @@ async def test_requests_go_through_a_socks_proxy(start_registry, fetch, image, m
         if tls:
             with pytest.raises(RegistryError, match="is not trusted"):
                 await fetch(registry, proxies=proxies, ca_files={})
-    with pytest.raises(RegistryError, match=f"^cannot connect to the proxy {address};"):
+    with pytest.raises(RegistryError, match=f"^cannot connect to the proxy {address}: Connection refused$"):
         await fetch(registry, proxies=proxies)
+    with pytest.raises(RegistryError, match=r"the proxy's URL or the server's name is invalid$"):
+        await fetch(registry, proxies={registry.scheme: f"{scheme}://me:s/cret@{address}"})
     with pytest.raises(RegistryError, match="must start with http://"):
         await fetch(registry, proxies={registry.scheme: f"socks4://{address}"})
 

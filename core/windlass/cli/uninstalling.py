@@ -1,10 +1,10 @@
 """What would break if a plugin's distribution were uninstalled."""
 
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 from packaging.utils import canonicalize_name
 
@@ -15,8 +15,10 @@ from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.recall import recorded_options
-from windlass.cli.machine_checks import selected_drivers
 from windlass.cli.machine_plugins import MachinePlugins
+from windlass.cli.plugin_uses import USED_BY_OBJECTS, Provided, entries_of, find_uses, read_reports
+from windlass.client.client import Client
+from windlass.config import Config
 from windlass.errors import NotFoundError, PluginError, WindlassError
 from windlass.plugin import hookspecs
 from windlass.plugin.files import module_name
@@ -30,11 +32,18 @@ from windlass.plugin.loading.selection import full_name
 from windlass.plugin.loading.shared_modules import find_shared_modules
 from windlass.plugin.reports.comparing import shortened
 
-if TYPE_CHECKING:
-    from windlass.client.client import Client
-
 NEEDS_PLUGIN = "windlass.dev/needs-plugin"
 """On an object of a third-party plugin's kind: another plugin, which implements a hook for that object."""
+SELECTING_KEYS = {
+    "runtime": "runtimes",
+    "extra_runtimes": "runtimes",
+    "network": "network_drivers",
+    "proxy": "service_proxies",
+    "network_policies": "policy_drivers",
+    "controllers": "controllers",
+    "plugins": "scheduler_plugins",
+}
+"""The type of registration that a setting names."""
 
 
 def distribution_of(manager: PluginManager, name: str) -> str:
@@ -60,19 +69,21 @@ def distribution_of(manager: PluginManager, name: str) -> str:
 
 
 def find_obstacles(
-    manager: PluginManager, names: Collection[str], data_dir: DataDir, kubeconfig: Path | None
+    manager: PluginManager, config: Config, names: Collection[str], data_dir: DataDir, kubeconfig: Path | None
 ) -> list[str]:
     """Return why the cluster still needs these plugins.
 
-    Without the API, only their own kinds are an obstacle. Others get a warning, since few objects need a plugin.
+    Without the API, only their own kinds are an obstacle. Other uses get a warning, since most plugins have none.
     """
     found = [f"{name} is `required` in the configuration" for name in names if name in manager.config.required]
     sections = {manager.section_name(name) for name in names} & manager.config.config.keys()
     found += [f"the configuration has the section [plugins.config.{section}]" for section in sorted(sections)]
+    drivers = _drivers_of(manager, names)
     # A stopped cluster can be started with another runtime or network, but its objects are in its store.
-    options = recorded_options(data_dir)
-    needed = selected_drivers(manager.config, {"store": options.get("store", "")})
-    found += [f"the configuration selects {driver}" for driver in sorted(needed & _drivers_of(manager, names))]
+    store = recorded_options(data_dir).get("store", "").partition("://")[0]
+    if f"stores/{store}" in drivers:
+        found.append(f"the cluster uses stores/{store}")
+    found += _find_settings(config, drivers)
     kinds = manager.registrations(hookspecs.register_kinds)
     found += [
         f"{name} is not loaded, so its kinds are unknown"
@@ -84,20 +95,53 @@ def find_obstacles(
     if any(hook not in SPECS for name in names for hook in manager.records[name].hooks):
         third_party = {name for name, record in manager.records.items() if record.is_third_party}
         others = _resources_of(kinds, third_party.difference(names))
-    if not (own or others):
+    unknown = [resource.qualified for resource in (*own, *others)]
+    if Provided.of([], drivers).names(*USED_BY_OBJECTS):
+        unknown.append("objects that have its finalizers or use its drivers")
+    if not unknown:
         return found
 
     async def check(client: Client) -> list[str]:
-        return [*await with_objects(client, own), *await objects_needing(client, others, names)]
+        obstacles = [*await with_objects(client, own), *await objects_needing(client, others, names)]
+        third_party = [entry for entry in entries_of(await read_reports(client)) if entry.get("distribution")]
+        removed = [entry for entry in third_party if entry["name"] in names]
+        kept = [entry for entry in third_party if entry["name"] not in names]
+        if any(entry.get("fromCluster") for entry in removed):  # the cluster keeps its own copy
+            return obstacles
+        return [*obstacles, *await find_uses(client, Provided.of(removed, drivers), Provided.of(kept))]
 
     try:
         return [*found, *connect(data_dir, kubeconfig).run(check)]
     except WindlassError as error:
-        unchecked = f"cannot check for {', '.join(one.qualified for one in (*own, *others))}: {error}"
+        unchecked = f"cannot check for {', '.join(unknown)}: {error}"
     if own:
         return [*found, unchecked]
     warn(unchecked)
     return found
+
+
+def _find_settings(config: Config, drivers: Collection[str]) -> Iterator[str]:
+    """Describe the settings of built-in plugins and of processes that select one of these registrations."""
+    sections = {
+        f"plugins.config.{name}": section
+        for name, section in config.plugins.config.items()
+        if name.startswith("windlass-")
+    }
+    for section, values in {**config.processes, **sections}.items():
+        for path, name in _names_in(values):
+            driver = f"{SELECTING_KEYS.get(path[-1])}/{name}"
+            if driver in drivers:
+                yield f"the configuration selects {driver} in [{section}] {'.'.join(path)}"
+
+
+def _names_in(table: Mapping[str, Any], parents: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+    """Yield the path of each setting with each name in its text, its list or the keys of its table."""
+    for key, value in table.items():
+        path = (*parents, key)
+        for name in value if isinstance(value, list | dict) else str(value).replace(",", " ").split():
+            yield path, name
+        if isinstance(value, dict):
+            yield from _names_in(value, path)
 
 
 def _resources_of(kinds: Sequence[Owned[KindDefinition]], owners: Collection[str]) -> list[Resource]:
@@ -151,14 +195,13 @@ def _drivers_of(manager: PluginManager, names: Collection[str]) -> set[str]:
 
 
 def find_leftovers(manager: PluginManager, names: Collection[str], data_dir: DataDir) -> list[str]:
-    """Return what still refers to uninstalled plugins, without keeping a cluster from working."""
+    """Return the settings that refer to these plugins, but will not keep a cluster from working."""
     config = manager.config
     drivers = {driver for name in names for driver in manager.records[name].drivers}
     drivers |= {driver for name in names for driver in manager.records[name].disabled}
     lists = {
         "allowed": config.allowed or (),
         "blocked": config.blocked,
-        "allow_deprecated": config.allow_deprecated,
         "disabled": config.disabled,
     }
     found = [

@@ -33,6 +33,7 @@ class ReportedPlugin(ObjectSchema):
     version = Str("Version of that package.")
     reason = Str("Why the plugin is not loaded, or the last error of a loaded plugin.")
     drivers = ListOf("Registrations that the process uses, such as `runtimes/docker`.", Str(""))
+    volume_sources = ListOf("Volume sources and provisioners that its volume drivers serve.", Str(""))
     failures = ListOf("The latest calls that are overdue, or have failed in the last hour.", PluginFailure)
     from_cluster = Bool("Whether it was installed with `windlass plugins install --cluster`.")
 

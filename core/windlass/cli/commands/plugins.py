@@ -422,18 +422,19 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
 
     NAME is the name of the plugin or of its package.
 
-    Fails while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, another plugin
-    or an object needs them, or the configuration refers to them. Remaining objects return after a reinstall, unless
-    their namespace is deleted. The package's libraries stay installed.
+    Fails while objects of the plugins' kinds exist, other objects have their finalizers or need them, a node on this
+    machine uses one of their drivers, or another plugin or the configuration refers to them. Remaining objects return
+    after a reinstall, unless their namespace is deleted. The package's libraries stay installed.
     """
     cluster_plugins.check_local("uninstall", [name], data_dir)
-    manager = _loaded(recall_plugins(data_dir, config_path))
+    config_path = recall_plugins(data_dir, config_path)
+    manager = _loaded(config_path)
     if unread := describe_unread(data_dir):
         warn(f"the cluster's configuration is not considered: {unread}")
     machine = MachinePlugins.of_config(manager.config)
     distribution = distribution_of(manager, name)
     names = [record.name for record in manager.records.values() if record.distribution == distribution]
-    obstacles = find_obstacles(manager, names, data_dir, kubeconfig)
+    obstacles = find_obstacles(manager, load_config(config_path), names, data_dir, kubeconfig)
     obstacles += find_dependents(manager, machine, distribution, names)
     in_use = [
         f"{', '.join(nodes)} uses {driver}"
@@ -444,15 +445,15 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
     obstacles += in_use
     if obstacles and not force:
         raise PluginError(f"{distribution} was not uninstalled: {'; '.join(obstacles)}. Pass --force to ignore this")
-    for obstacle in obstacles:
-        click.echo(f"warning: {obstacle}", err=True)
+    has_cluster_copy = canonicalize_name(distribution) in machine.from_cluster()
+    leftovers = [] if has_cluster_copy else find_leftovers(manager, names, data_dir)
+    for warning in (*obstacles, *leftovers):
+        warn(warning)
     installing.uninstall(distribution)
-    if canonicalize_name(distribution) in machine.from_cluster():
+    if has_cluster_copy:
         click.echo(f"{distribution} is uninstalled. The copy that was installed with --cluster stays, and is loaded")
         return
     click.echo(f"{distribution} is uninstalled. A running cluster unloads it after `windlass restart`")
-    for leftover in find_leftovers(manager, names, data_dir):
-        warn(leftover)
     if in_use:
         click.echo(
             "But a node that still uses its driver can neither restart nor clean up until you reinstall it", err=True

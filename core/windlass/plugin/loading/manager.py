@@ -281,6 +281,9 @@ class PluginManager:
         driver = self.build(hook, owned, config)
         if driver is not None:
             self.built[full_name(hook.__name__, name)] = owned.owner
+        if hook is hookspecs.register_volume_drivers:
+            served = (*getattr(driver, "sources", ()), getattr(driver, "provisioner", None))
+            self.records[owned.owner].volume_sources |= {source for source in served if isinstance(source, str)}
         return driver
 
     def build_all(self, hook: DriverHook, config: Mapping[str, Any]) -> dict[str, Any]:

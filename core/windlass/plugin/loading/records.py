@@ -53,6 +53,8 @@ class PluginRecord:
     mistakes: list[str] = field(default_factory=list)
     disabled: dict[str, str] = field(default_factory=dict)
     spec_versions: tuple[int, ...] = (hookspecs.SPEC_VERSION,)
+    volume_sources: set[str] = field(default_factory=set)
+    """The `sources` and the `provisioner` of the volume drivers that this process has built."""
     location: str = ""
     """The path of its file, or of its distribution's metadata."""
     failures: Failures = field(default_factory=Failures, compare=False)

@@ -80,6 +80,8 @@ def _entry(record: PluginRecord, drivers: list[str]) -> Obj:
     origin = {"distribution": record.distribution, "version": record.version} if record.is_third_party else {}
     entry: Obj = {"name": record.name, "state": record.state.value, **origin, "reason": _shown(record.reason)}
     entry["drivers"] = drivers
+    if record.is_third_party and drivers:
+        entry["volumeSources"] = sorted(record.volume_sources)
     entry["failures"] = [_failure(failure) for failure in record.failures.current()[-MAX_FAILURES:]]
     return {key: value for key, value in entry.items() if value}
 

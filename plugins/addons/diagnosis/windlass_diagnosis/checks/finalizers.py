@@ -1,10 +1,10 @@
 """Deletions that do not finish."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from datetime import timedelta
 
 from windlass import Obj
-from windlass.apis.resources import PODS
+from windlass.apis.resources import PLUGINREPORTS, PODS
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass_diagnosis.checks import unsent_writes, volumes
 from windlass_diagnosis.problem import Problem
@@ -24,6 +24,8 @@ API_FAILURES = ("NamespaceDeletionDiscoveryFailure", "NamespaceDeletionContentFa
 DELETION_BLOCKED = "DeletionBlocked"
 """With this condition, the owner of a finalizer reports what it waits for."""
 BUILT_IN = ("foregroundDeletion", "orphan", "kubernetes.io/", "batch.kubernetes.io/", "windlass.dev/")
+OPERATOR_PREFIX = "operators.windlass.dev/"
+"""An Operator's finalizer is this and the name of its controller."""
 
 
 async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
@@ -40,7 +42,8 @@ async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Prob
     seconds = cluster.seconds_since(rfc3339(requested)) - grace
     if seconds < STUCK_SECONDS:
         return
-    problem = _reported_wait(obj) or await _explain(obj, seconds, cluster)
+    problem = await _without_operator(obj, seconds, cluster)
+    problem = problem or _reported_wait(obj) or await _explain(obj, seconds, cluster)
     if problem:
         yield problem
 
@@ -67,8 +70,9 @@ async def _explain(obj: Obj, seconds: float, cluster: ClusterReader) -> Problem 
     if blocking:
         cause = f"The deletion of {subject} waits for the finalizer {listed(blocking)}."
         fix = (
-            "Start the controller that owns the finalizer. To skip its cleanup, remove it from `metadata.finalizers`: "
-            "in your manifest, followed by `windlass apply`, or in `windlass dashboard` if a controller added it."
+            "Start the controller that owns the finalizer, or install its plugin again. To skip its cleanup, remove "
+            "it from `metadata.finalizers`: in your manifest, followed by `windlass apply`, or in "
+            "`windlass dashboard` if a controller added it."
         )
         return Problem("StuckFinalizer", cause, fix, evidence)
     if obj["kind"] == "Pod" and seconds > POD_SECONDS:
@@ -91,6 +95,40 @@ async def _explain(obj: Obj, seconds: float, cluster: ClusterReader) -> Problem 
             )
             return Problem("StuckNamespace", cause, fix, [*evidence, *remaining])
     return None
+
+
+async def _without_operator(obj: Obj, seconds: float, cluster: ClusterReader) -> Problem | None:
+    """Return the problem of an object or a namespace that waits for an Operator that no process runs."""
+    finalizers = obj["metadata"].get("finalizers") or ()
+    unhandled = await _unhandled([*finalizers, *_remaining_finalizers(obj)], cluster)
+    if not unhandled:
+        return None
+    subject = f"{obj['kind']} {obj['metadata']['name']}"
+    cause = f"The deletion of {subject} waits for the finalizer {listed(unhandled)}, which no plugin handles."
+    fix = (
+        "Its operator's plugin was removed or is not loaded; see `windlass plugins list`. Install or repair it, "
+        "or skip its cleanup: remove the finalizer from `metadata.finalizers` of the objects that have it."
+    )
+    reason = "StuckNamespace" if obj["kind"] == "Namespace" else "StuckFinalizer"
+    return Problem(reason, cause, fix, [f"its deletion has been due for {duration(seconds)}"])
+
+
+async def _unhandled(finalizers: Iterable[str], cluster: ClusterReader) -> list[str]:
+    """Return the finalizers of the Operators that no process runs; none if the reports do not show that."""
+
+    async def read() -> set[str]:
+        running = set()
+        async for report in cluster.scan(PLUGINREPORTS):
+            for plugin in report["spec"].get("plugins") or ():
+                running.update(driver for driver in plugin.get("drivers") or () if driver.startswith("controllers/"))
+        return {driver.replace("controllers/", OPERATOR_PREFIX, 1) for driver in running}
+
+    of_operators = [name for name in finalizers if name.startswith(OPERATOR_PREFIX)]
+    handled: set[str] = set()
+    if of_operators:
+        with cluster.optional():
+            handled = await cluster.once("handled finalizers", read)
+    return [name for name in of_operators if name not in handled] if handled else []
 
 
 async def _users(claim: Obj, cluster: ClusterReader) -> list[str]:
@@ -122,8 +160,14 @@ def _reported(namespace: Obj) -> dict[str, str]:
 
 def _remaining(namespace: Obj, seconds: float) -> list[str]:
     """Return what the namespace controller reports, once that is more than pods that are shutting down."""
-    messages = _reported(namespace)
+    is_blocked = any(not finalizer.startswith(BUILT_IN) for finalizer in _remaining_finalizers(namespace))
+    return list(_reported(namespace).values()) if is_blocked or seconds > SLOW_SECONDS else []
+
+
+def _remaining_finalizers(obj: Obj) -> list[str]:
+    """Return the finalizers of the objects in a namespace that is being deleted; none for another kind."""
+    if obj["kind"] != "Namespace":
+        return []
     # The message is "Some content in the namespace has finalizers remaining: NAME in 1 resource instances, ...".
-    finalizers = messages.get("NamespaceFinalizersRemaining", "").partition("remaining: ")[2].split(", ")
-    is_blocked = any(finalizer and not finalizer.startswith(BUILT_IN) for finalizer in finalizers)
-    return list(messages.values()) if is_blocked or seconds > SLOW_SECONDS else []
+    counts = _reported(obj).get("NamespaceFinalizersRemaining", "").partition("remaining: ")[2]
+    return [count.partition(" ")[0] for count in counts.split(", ") if count]

@@ -15,7 +15,8 @@ from windlass.apimachinery.selectors import parse_label_selector
 from windlass.cli.connection import Connection
 from windlass.cli.local import output
 from windlass.cli.options import FILE
-from windlass.errors import BadRequestError, ConfigError, PluginError
+from windlass.cli.plugin_uses import find_unhandled_finalizers
+from windlass.errors import ApiError, BadRequestError, ConfigError, PluginError
 from windlass.plugin.reports.comparing import shortened
 from windlass_cluster.commands.cluster_wide.session import call, follow
 from windlass_cluster.commands.options import connection_options
@@ -102,6 +103,7 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
         ]
         for plugin in changed:
             _show_plugin(plugin, groups)
+        _warn_about_dropped(connection, before, changed)
         for request in requests:
             for warning in effects.find_unloaded(plan.plugins[request.name], targets):
                 output.warn(warning)
@@ -116,7 +118,13 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
             if not file.url and file not in transfer.all_files(before.installed):
                 call(connection, partial(Rollouts.upload, path=plan.wheels[file.sha256].path))
     change = Change(description=description, settle_seconds=options["settle_seconds"])
-    _roll_out(connection, change, machines, before, plugins)
+    try:
+        _roll_out(connection, change, machines, before, plugins)
+    except RolloutError:
+        _warn_about_finalizers(connection)  # the plugin has run until the rollback
+        raise
+    if any(removal.find_plugin(before.installed, plugin.name) for plugin in changed):
+        _warn_about_finalizers(connection)  # the new version may lack an operator
     output.report(f"Installed on the cluster: {titles}")
 
 
@@ -127,8 +135,8 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
 def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int, *, force: bool, dry_run: bool) -> None:
     """Remove plugins, with their configuration sections, from every machine of the cluster.
 
-    Fails while objects of their kinds exist, other objects need them, or a node uses one of their drivers. Remaining
-    objects return after a reinstall, unless their namespace is deleted.
+    Fails while objects of their kinds exist, other objects have their finalizers or need them, or a node uses one of
+    their drivers. Remaining objects return after a reinstall, unless their namespace is deleted.
     """
     description = f"uninstall {' '.join(names)}"
     earlier = call(connection, Rollouts.read)
@@ -249,8 +257,27 @@ def _check_unused(connection: Connection, plugin: Plugin, *, force: bool) -> Non
     obstacles = connection.run(partial(removal.find_obstacles, plugin=plugin))
     if obstacles and not force:
         raise PluginError(f"{plugin.name} was not uninstalled: {'; '.join(obstacles)}. Pass --force to ignore this")
-    for obstacle in obstacles:
-        output.warn(obstacle)
+    for warning in (*obstacles, *effects.find_settings(plugin, call(connection, Rollouts.query_machines))):
+        output.warn(warning)
+
+
+def _warn_about_dropped(connection: Connection, before: Rollout, changed: Sequence[Plugin]) -> None:
+    """Name what needs the plugins that a new version of their distribution no longer has."""
+    remaining = {plugin.name: plugin.entry_points for plugin in changed}
+    for old in before.installed:
+        dropped = tuple(name for name in old.entry_points if name not in remaining.get(old.name, old.entry_points))
+        if dropped:
+            for obstacle in connection.run(partial(removal.find_obstacles, plugin=replace(old, entry_points=dropped))):
+                output.warn(f"the new version of {old.name} lacks the plugin {', '.join(dropped)}: {obstacle}")
+
+
+def _warn_about_finalizers(connection: Connection) -> None:
+    try:
+        warnings = connection.run(find_unhandled_finalizers)
+    except ApiError as error:
+        warnings = [f"cannot check for finalizers that no plugin handles: {error}"]
+    for warning in warnings:
+        output.warn(warning)
 
 
 def _roll_out(

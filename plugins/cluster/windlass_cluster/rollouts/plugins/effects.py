@@ -20,6 +20,14 @@ def find_unloaded(plugin: Plugin, machines: Sequence[Machine]) -> Iterator[str]:
                 yield f"{machine.name} does not load {name}, because it is not in [plugins] allowed there"
 
 
+def find_settings(plugin: Plugin, machines: Sequence[Machine]) -> Iterator[str]:
+    """Describe the machines whose lists of plugins name one that is removed. Other settings fail the rollout."""
+    for machine in machines:
+        for key, listed in machine.report.facts.get(PLUGINS, {}).items():
+            for name in sorted(set(listed).intersection(plugin.entry_points)):
+                yield f"[plugins] {key} on {machine.name} still names {name}; remove it there"
+
+
 def find_local_copies(plugin: Plugin, machines: Sequence[Machine]) -> Iterator[str]:
     """Describe the machines that keep a plugin after its removal from the cluster."""
     for machine in machines:

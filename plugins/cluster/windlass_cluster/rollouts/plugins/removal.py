@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from windlass.apimachinery.types import Obj
-from windlass.apis.resources import PLUGINREPORTS
+from windlass.cli.plugin_uses import Provided, entries_of, find_uses, read_reports
 from windlass.cli.uninstalling import objects_needing, with_objects
 from windlass.client import Client
 from windlass.client.discovery import discover
@@ -37,40 +37,31 @@ def check_unneeded(removed: Sequence[Plugin], remaining: Sequence[Plugin]) -> No
 async def find_obstacles(client: Client, plugin: Plugin) -> list[str]:
     """Return why the cluster still needs a plugin."""
     try:
-        reports = (await client.list(PLUGINREPORTS))["items"]
-        obstacles, kinds = _read_reports(reports, plugin)
-        other_kinds = _third_party_kinds(reports) - kinds
-        if kinds or other_kinds:
-            served = (await discover(client)).resources
-            obstacles += await with_objects(client, [found.resource for found in served if found.kind in kinds])
-            others = [found.resource for found in served if found.kind in other_kinds]
-            obstacles += await objects_needing(client, others, plugin.entry_points)
+        reports = await read_reports(client)
+        third_party = [entry for entry in entries_of(reports) if entry.get("distribution")]
+        removed = Provided.of([entry for entry in third_party if entry["name"] in plugin.entry_points])
+        kept = Provided.of([entry for entry in third_party if entry["name"] not in plugin.entry_points])
+        obstacles = _needed_by_processes(reports, plugin)
+        served = (await discover(client)).resources
+        own = [found.resource for found in served if found.kind in removed.names("kinds")]
+        others = [found.resource for found in served if found.kind in kept.names("kinds")]
+        obstacles += await with_objects(client, own)
+        obstacles += await objects_needing(client, others, plugin.entry_points)
+        obstacles += await find_uses(client, removed, kept)
     except ApiError as error:
         return [f"cannot check whether {plugin.name} is in use: {error}"]
     return obstacles
 
 
-def _read_reports(reports: Sequence[Obj], plugin: Plugin) -> tuple[list[str], set[str]]:
-    """Return the obstacles that the processes report, and the plugin's kinds."""
+def _needed_by_processes(reports: Sequence[Obj], plugin: Plugin) -> list[str]:
     obstacles = []
-    kinds = set()
     for report in reports:
         spec = report["spec"]
         for entry in spec.get("plugins") or ():
             if entry["name"] not in plugin.entry_points:
                 continue
-            drivers = entry.get("drivers") or ()
-            kinds |= _kinds_of(entry)
-            obstacles += [f"{spec['instance']} uses {driver}" for driver in drivers if driver.startswith(CHOSEN)]
+            chosen = [driver for driver in entry.get("drivers") or () if driver.startswith((*CHOSEN, "stores/"))]
+            obstacles += [f"{spec['instance']} uses {driver}" for driver in chosen]
             if spec["process"] == "apiserver" and entry["state"] != "loaded":
                 obstacles.append(f"{entry['name']} is not loaded, so its kinds are unknown")
-    return list(dict.fromkeys(obstacles)), kinds
-
-
-def _third_party_kinds(reports: Sequence[Obj]) -> set[str]:
-    entries = [entry for report in reports for entry in report["spec"].get("plugins") or ()]
-    return {kind for entry in entries if entry.get("distribution") for kind in _kinds_of(entry)}
-
-
-def _kinds_of(entry: Obj) -> set[str]:
-    return {driver.removeprefix("kinds/") for driver in entry.get("drivers") or () if driver.startswith("kinds/")}
+    return list(dict.fromkeys(obstacles))

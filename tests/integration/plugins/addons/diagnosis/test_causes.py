@@ -239,6 +239,18 @@ def test_a_namespace_that_cannot_be_deleted_names_the_object_and_its_finalizer(c
     assert held["cause"] == "The deletion of ConfigMap held waits for the finalizer example.org/hold."
 
 
+def test_a_finalizer_whose_operator_does_not_run(case):
+    finalizers = ["operators.windlass.dev/removed", "operators.windlass.dev/job", "example.org/hold"]
+    case.apply(core("ConfigMap", "held", {"finalizers": finalizers}))
+    case.cluster.delete("namespaces", case.namespace)
+    case.cluster.advance(30)
+    ending = "waits for the finalizer operators.windlass.dev/removed, which no plugin handles."
+    assert [(problem["reason"], problem["cause"]) for problem in case.diagnose()["problems"]] == [
+        ("StuckNamespace", f"The deletion of Namespace {case.namespace} {ending}"),
+        ("StuckFinalizer", f"The deletion of ConfigMap held {ending}"),
+    ]
+
+
 def test_an_ingress_with_a_wrong_class_or_port(case):
     nginx = core("IngressClass", "nginx", apiVersion="networking.k8s.io/v1", spec={"controller": "example.org/nginx"})
     case.apply(nginx, workload(), service(), ingress(port=8080, ingressClassName="traefik"))

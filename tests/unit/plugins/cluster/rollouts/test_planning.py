@@ -140,22 +140,24 @@ def test_a_plugin_is_found_by_either_name_and_stays_while_another_needs_it():
         removal.check_unneeded(plugins, [replace(sized("demo", 1), name="user")])
 
 
-def test_only_a_plugins_own_kinds_and_chosen_drivers_are_obstacles():
-    own = {"name": "demo", "state": "loaded", "drivers": ["kinds/Thing", "runtimes/demo", "controllers/demo"]}
-    other = {"name": "other", "state": "loaded", "drivers": ["kinds/Other", "runtimes/other"]}
+def test_only_a_plugins_chosen_drivers_are_obstacles():
+    own = {"name": "demo", "state": "loaded", "drivers": ["stores/demo", "runtimes/demo", "controllers/demo"]}
+    other = {"name": "other", "state": "loaded", "drivers": ["runtimes/other"]}
     reports = [{"spec": {"process": "hostagent", "instance": "node", "plugins": [own, other]}}]
-    found = removal._read_reports(reports, Plugin("demo", "1", entry_points=("demo",)))
-    assert found == (["node uses runtimes/demo"], {"Thing"})
+    found = removal._needed_by_processes(reports, Plugin("demo", "1", entry_points=("demo",)))
+    assert found == ["node uses stores/demo", "node uses runtimes/demo"]
 
 
 async def test_only_objects_of_the_plugins_kinds_keep_it_installed(monkeypatch):
-    entry = {"name": "demo", "state": "loaded", "drivers": ["kinds/Thing"]}
+    entry = {"name": "demo", "state": "loaded", "distribution": "demo", "drivers": ["kinds/Thing"]}
+    other = {**entry, "name": "other", "drivers": ["kinds/Other"]}
     client = AsyncMock()
-    client.list.return_value = {"items": [{"spec": {"process": "apiserver", "plugins": [entry]}}]}
-    served = [SimpleNamespace(kind="Thing", resource="things"), SimpleNamespace(kind="Pod", resource="pods")]
+    client.list.return_value = {"items": [{"spec": {"process": "apiserver", "plugins": [entry, other]}}]}
+    served = [SimpleNamespace(kind=kind, resource=kind) for kind in ("Thing", "Other", "Pod")]
     monkeypatch.setattr(removal, "discover", AsyncMock(return_value=SimpleNamespace(resources=served)))
     monkeypatch.setattr(removal, "with_objects", AsyncMock(side_effect=lambda _client, resources: resources))
-    assert await removal.find_obstacles(client, Plugin("demo", "1", entry_points=("demo",))) == ["things"]
+    monkeypatch.setattr(removal, "objects_needing", AsyncMock(side_effect=lambda _client, resources, _: resources))
+    assert await removal.find_obstacles(client, Plugin("demo", "1", entry_points=("demo",))) == ["Thing", "Other"]
 
 
 def test_the_overview_shows_the_machines_that_exist_and_warns_once_the_rollout_has_ended():

@@ -1,4 +1,4 @@
-"""`plugins uninstall --cluster` while a rollout is about to end."""
+"""`plugins uninstall --cluster` while a rollout is about to end, and an installation that removes a plugin."""
 
 from dataclasses import replace
 from unittest.mock import Mock
@@ -31,3 +31,11 @@ def test_only_its_own_successful_rollout_counts(monkeypatch, description, wanted
     monkeypatch.setattr(plugins, "_roll_out", roll_out)
     outcome = run_windlass(["plugins", "uninstall", "--cluster", "sample"])
     assert (outcome.exit_code, roll_out.call_count) == (0, new_rollouts)
+
+
+def test_what_needs_a_plugin_that_a_new_version_lacks_is_named(capsys):
+    installed = (Plugin("sample", "1", entry_points=("kept", "dropped")), Plugin("other", "1", entry_points=("other",)))
+    before = Rollout("id", plugins=installed, previous_plugins=installed)
+    connection = Mock(run=lambda check: [f"{name} is in use" for name in check.keywords["plugin"].entry_points])
+    plugins._warn_about_dropped(connection, before, [Plugin("sample", "2", entry_points=("kept",))])
+    assert capsys.readouterr().err == "warning: the new version of sample lacks the plugin dropped: dropped is in use\n"

@@ -15,6 +15,8 @@ FORMER_DISTRIBUTION = "windlass"
 """Its name before 0.7.0. On PyPI, that is an unrelated project."""
 
 __version__ = "0.7.0"
+PRECEDING_RELEASE = "0.6.0"
+"""The oldest release that may run beside this one, as in a rolling upgrade."""
 CORE_VERSION = f"{__version__}+core"
 """The version of the distribution that has only `core/`."""
 
@@ -65,7 +67,7 @@ def missing_kind_hint() -> str:
 
 
 def describe(version: str, built_from: str) -> str:
-    """Return a version with its commit, such as `0.2.0 (commit 0123456789ab)`."""
+    """Return a version with its commit, such as `0.7.0 (commit 0123456789ab)`."""
     return f"{version} (commit {built_from})" if built_from else version
 
 

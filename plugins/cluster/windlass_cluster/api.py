@@ -35,7 +35,14 @@ def running_release(cluster: Cluster, api: Api) -> str:
     if cluster.joined and reported:  # the control planes are upgraded before it
         status = api.get(f"/api/v1/nodes/{cluster.node_name}").get("status", {})
         reported = status.get("nodeInfo", {}).get("kubeletVersion", reported)
-    return str(reported.partition("+windlass.")[2])
+    return release_in(reported)
+
+
+def release_in(reported: str) -> str:
+    """Return the version of Windlass in a `gitVersion` or a `kubeletVersion`, or '' for another program's."""
+    if reported == "v1.32.0":  # the one release that does not append its own version
+        return "0.1.0"
+    return reported.partition("+windlass.")[2]
 
 
 def other_servers(cluster: Cluster, data_dir: DataDir) -> list[str]:

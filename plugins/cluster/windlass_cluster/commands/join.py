@@ -75,6 +75,7 @@ from windlass_cluster.planning.plugins import check_drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store
+from windlass_cluster.version_skew import require_recent
 from windlass_cluster.volumes import purge_command
 from windlass_cluster.zookeeper.membership import enroll
 
@@ -206,6 +207,8 @@ def _join(
     data_dir: DataDir = given["data_dir"]
     known = Cluster.load(data_dir)
     joining = _verify_cluster(joining, data_dir, is_new=known is None)
+    with suppress(JoinError):  # the requests that need the server report that
+        require_recent({joining.server: joining.server_release()})
     if known is not None:
         _recall_node(context, known, data_dir)
     else:

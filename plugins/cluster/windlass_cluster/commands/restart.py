@@ -40,7 +40,7 @@ from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.machine.by_hand import prepare_machine, runs_other_python
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
-from windlass_cluster.rollouts.upgrade.installation import Installation
+from windlass_cluster.version_skew import check_takeover
 
 CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
 """The options whose change a restart can apply."""
@@ -161,6 +161,7 @@ def _take_over(
     try:
         with closing(Api.of(known, data_dir)) as api:
             running = running_release(known, api)
+            check_takeover(known, api)
     except OSError as error:
         running, problem = "", f"a certificate in {data_dir.pki} is unusable ({error})"
     is_other_python = runs_other_python(processes)
@@ -182,9 +183,7 @@ def _take_over(
 
 def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options, mode: _Mode) -> None:
     known, processes = _running_machine(names, data_dir)
-    # A rollout has checked all machines before the first turn. That of 0.3.0 is known only by its switch.
-    is_checked = mode.is_rollout or Installation.current().can_revert()
-    if mode.dry_run or not is_checked:
+    if mode.dry_run or not mode.is_rollout:  # a rollout has checked all machines before the first turn
         _take_over(known, data_dir, processes, options["config"], dry_run=mode.dry_run)
     if mode.dry_run:
         report(f"Windlass {__version__} can restart {known.node_name} (dry run)")
@@ -199,7 +198,7 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options
             "run `windlass down` and `windlass up`"
         )
     if cluster.node_ip != known.node_ip:
-        # A cluster of release 0.1.0 gets its private address, in all processes at once.
+        # A Node that was stored with the loopback address gets its private one, in all processes at once.
         start(known, cluster, data_dir, processes, drivers)
     else:
         if not cluster.joined:

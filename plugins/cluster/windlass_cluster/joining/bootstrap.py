@@ -39,7 +39,7 @@ from windlass.plugin.interfaces.authn import ADMIN_GROUP
 from windlass.tls import client_context, unverified_context
 from windlass_api.certificates.api_hosts import RESERVED
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
-from windlass_cluster.api import error_message
+from windlass_cluster.api import error_message, release_in
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import addresses
 from windlass_cluster.joining.endorsement import ENDORSEMENT, is_endorsed
@@ -190,6 +190,10 @@ class Joining:
     def read_info(self) -> dict[str, str]:
         """Return the data of `cluster-info`, from the verified server."""
         return dict(self._request(INFO_PATH, client_context(self._read_authority()))["data"])
+
+    def server_release(self) -> str:
+        """Return the version of Windlass that the verified server runs."""
+        return release_in(self._request("/version", client_context(self._read_authority()))["gitVersion"])
 
     def published_server(self) -> str:
         """Return the URL of a control plane at its Node address."""

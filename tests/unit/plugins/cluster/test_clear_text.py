@@ -91,6 +91,7 @@ def node(name, address, stage=Stage.OFF, runtime="process"):
 
 class FakeApi:
     server = FAR
+    visible = Api.visible
 
     def __init__(self):
         self.nodes = []

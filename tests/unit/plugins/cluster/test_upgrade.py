@@ -15,33 +15,33 @@ from windlass_cluster.rollouts.model import Report, RolloutError
 from windlass_cluster.rollouts.upgrade.checks import Release, check_restart, check_upgrade, is_up_to_date
 
 
-def machine(name, version="0.3.0", commit="a", *, problem="", stopped=(), accepts=True):
+def machine(name, version="0.6.0", commit="a", *, problem="", stopped=(), accepts=True):
     facts = {"upgrade": {"commit": commit, "problem": problem}, "restart": {"stopped": stopped}}
     return Machine(Report(name, is_control_plane=name == "m1", accepts=accepts, version=version, facts=facts), True, {})
 
 
-@pytest.mark.parametrize("target", [Release("0.10.0", "a"), Release("0.3.0", "b")])
+@pytest.mark.parametrize("target", [Release("0.10.0", "a"), Release("0.6.0", "b")])
 def test_only_live_machines_without_the_release_are_upgraded(target):
     old, off = machine("m2"), replace(machine("m3", accepts=False), is_live=False)
     assert check_upgrade([machine("m1", *target, problem="editable"), old, off], target) == [old]
 
 
 def test_the_same_commit_is_rejected():
-    with pytest.raises(RolloutError, match=r"already has Windlass 0\.3\.0 \(commit a\)"):
-        check_upgrade([machine("m1")], Release("0.3.0", "a"))
+    with pytest.raises(RolloutError, match=r"already has Windlass 0\.6\.0 \(commit a\)"):
+        check_upgrade([machine("m1")], Release("0.6.0", "a"))
 
 
 def test_every_obstacle_is_named_at_once():
     machines = [
-        replace(machine("m2", "0.4.1"), unready_nodes=("m2",)),
+        replace(machine("m2", "0.7.1"), unready_nodes=("m2",)),
         machine("m3", problem="it is editable"),
         machine("m4", accepts=False, stopped=["ingress"]),
     ]
     with pytest.raises(RolloutError) as caught:
-        check_upgrade(machines, Release("0.4.0", ""))
+        check_upgrade(machines, Release("0.7.0", ""))
     expected = [
         "m2: the node is not Ready",
-        "m2: it has Windlass 0.4.1",
+        "m2: it has Windlass 0.7.1",
         "m3: it is editable",
         "m4: it has opted out",
         "m4: ingress",
@@ -49,6 +49,15 @@ def test_every_obstacle_is_named_at_once():
     ]
     for line, start in zip(str(caught.value).splitlines()[1:], expected, strict=True):
         assert line.strip().startswith(start)
+
+
+def test_a_machine_that_is_two_releases_behind_is_rejected():
+    machines = [machine("m1"), machine("m2", "0.5.0")]
+    expected = r"m2: it has Windlass 0\.5\.0, which is more than one release behind\. Upgrade one release at a time"
+    with pytest.raises(RolloutError, match=expected):
+        check_upgrade(machines, Release("0.7.0", ""))
+    with pytest.raises(RolloutError, match=expected):
+        check_restart(machines)
 
 
 def test_a_restart_needs_no_manageable_installation():
@@ -100,7 +109,7 @@ def test_a_library_that_another_package_rejects_is_not_installed(tmp_path):
 
 
 def test_a_cluster_is_up_to_date_only_if_machines_respond_and_all_of_them_have_the_commit():
-    target = Release("0.3.0", "a")
+    target = Release("0.6.0", "a")
     off = replace(machine("off", commit="b"), is_live=False)
     assert is_up_to_date([machine("m1"), off], target)
     assert not is_up_to_date([machine("m1"), machine("m2", commit="b")], target)

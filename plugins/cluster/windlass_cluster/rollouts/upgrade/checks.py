@@ -13,6 +13,7 @@ from windlass_cluster.resolving.wheels import Wheel
 from windlass_cluster.rollouts.client import Machine
 from windlass_cluster.rollouts.model import Report, RolloutError
 from windlass_cluster.rollouts.plugins.overview import OPT_IN
+from windlass_cluster.version_skew import WAY_FORWARD, is_too_old
 
 UPGRADE = "upgrade"
 RESTART = "restart"
@@ -81,6 +82,8 @@ def is_up_to_date(machines: Sequence[Machine], target: Release) -> bool:
 def _restart_problems(machine: Machine) -> Iterator[str]:
     if not machine.is_live:
         return
+    if is_too_old(machine.report.version):
+        yield f"it has Windlass {machine.report.version}, which is more than one release behind. {WAY_FORWARD}"
     if not machine.report.accepts:
         yield f"it has opted out of rollouts; {OPT_IN}"
     stopped = machine.report.facts.get(RESTART, {}).get("stopped")

@@ -29,7 +29,7 @@ def api_of(server, agent=""):
     served = {"/version": {"gitVersion": f"v1.36.0+windlass.{server}"}} if server else {}
     if agent:
         served["/api/v1/nodes/node1"] = {"status": {"nodeInfo": {"kubeletVersion": f"v1.36.0+windlass.{agent}"}}}
-    return SimpleNamespace(get=lambda path: served.get(path, {}), close=dict)
+    return SimpleNamespace(get=lambda path: served.get(path, {}), visible=lambda *_: [], close=dict)
 
 
 @pytest.fixture
@@ -78,6 +78,17 @@ def test_without_such_work_only_a_dry_run_restarts_nothing(run):
     asked = replace(SIMULATING, auto_runtime=False)
     assert run(cluster=asked) == RESTARTED
     assert run("--dry-run", cluster=asked) == f"Windlass {__version__} can restart node1 (dry run)\n"
+
+
+@pytest.mark.parametrize("arguments", [(), ("apiserver",), ("--dry-run",)])
+def test_a_release_before_the_preceding_one_is_not_taken_over(run, arguments):
+    assert "the API server runs Windlass 0.5.0" in run(*arguments, running="0.5.0")
+
+
+def test_the_check_that_an_upgrade_runs_rejects_that_release_too(run):
+    run("--dry-run", running="0.5.0")
+    with pytest.raises(SystemExit, match=r"the API server runs Windlass 0\.5\.0"):
+        inspection.main(os.devnull)
 
 
 def test_the_same_release_and_a_rollout_are_not_checked(run, tmp_path):

@@ -35,7 +35,7 @@ apiserver_longrunning_requests{{resource="secrets"}} {secret_watches}
 other 5000
 """
         served = {"/version": {"gitVersion": f"v1.36.0+windlass.{running}"}}
-        api = SimpleNamespace(fetch=lambda _path: (200, metrics.encode()), close=dict)
+        api = SimpleNamespace(fetch=lambda _path: (200, metrics.encode()), visible=lambda *_: [], close=dict)
         api.get = lambda path: served.get(path, {})
         monkeypatch.setattr(conflicts.Api, "of", lambda *_: api)
         replace(CLUSTER, **options).save(data_dir)

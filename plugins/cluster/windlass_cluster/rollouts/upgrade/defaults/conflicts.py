@@ -23,6 +23,7 @@ from windlass_cluster.rollouts.upgrade.defaults import (
     user_levels,
 )
 from windlass_cluster.rollouts.upgrade.defaults.survey import RELEASE, Survey
+from windlass_cluster.version_skew import check_takeover
 
 CHECKS: list[Callable[[Survey], Iterator[str]]] = [
     claim_writers.find,
@@ -50,6 +51,7 @@ def find_conflicts(data_dir: DataDir) -> Iterator[str]:
     if cluster is None:
         return
     with closing(Api.of(cluster, data_dir)) as api:
+        check_takeover(cluster, api)
         if _has_defaults(cluster, api):
             return
         survey = Survey(cluster, data_dir, api)

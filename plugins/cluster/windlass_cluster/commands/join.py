@@ -76,7 +76,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store
 from windlass_cluster.version_skew import require_recent
-from windlass_cluster.volumes import purge_command
+from windlass_cluster.volumes import purge_command, reject_mount_caches
 from windlass_cluster.zookeeper.membership import enroll
 
 CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods"})
@@ -173,6 +173,7 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         )
     check_not_live_copy(data_dir)
     check_not_moved_live(data_dir)
+    reject_mount_caches(data_dir)
     with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:
         wait_seconds = _choose_wait(given["wait"], foreground=foreground)
         if wait_seconds and not data_dir.cluster_file.exists():

@@ -41,6 +41,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.machine.by_hand import prepare_machine, runs_other_python
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
 from windlass_cluster.version_skew import check_takeover
+from windlass_cluster.volumes import reject_mount_caches
 
 CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
 """The options whose change a restart can apply."""
@@ -136,6 +137,7 @@ def _running_machine(names: tuple[str, ...], data_dir: DataDir) -> tuple[Cluster
     click.get_current_context().with_resource(unchanged(data_dir))
     check_not_live_copy(data_dir)
     check_not_moved_live(data_dir)
+    reject_mount_caches(data_dir)
     known = Cluster.load(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():

@@ -77,6 +77,7 @@ from windlass_cluster.planning.ranges import plan_addresses
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store, is_member_unusable
+from windlass_cluster.volumes import reject_mount_caches
 
 CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods", "single_process"})
 """The options that may change after `down --keep-pods`."""
@@ -213,6 +214,7 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
     """
     prepared = _read_prepared(context.params)
     check_not_moved_live(data_dir)
+    reject_mount_caches(data_dir)
     report_outdated_units(data_dir)
     recover_records(data_dir, ProcessTable(data_dir.run, data_dir.logs))
     with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:

@@ -43,9 +43,6 @@ HEALTHY_SECONDS = 25.0
 USAGE_SECONDS = 60.0
 USAGE_SECONDS_PER_FILE = 0.02
 """A measurement lists every directory on the server, so a large volume is measured less often."""
-WRITE_BACK_SECONDS = 4.0
-"""How long a report waits for an `rclone mount` of 0.5, which starts an upload a second after `close`."""
-WRITE_BACK_POLL_SECONDS = 0.5
 
 
 @dataclass(slots=True)
@@ -251,8 +248,6 @@ class RemoteDriver:
             return UnsentWrites()
         with driver_errors():
             unsent = await asyncio.to_thread(service.unsent_writes, mount)
-            if len(unsent.waiting) > 0 and await asyncio.to_thread(service.uploads_after_close, mount):
-                unsent = await _after_write_back(service, mount, unsent)
         if unsent.set_aside:
             self._may_have_unsent = True
         return unsent
@@ -359,21 +354,6 @@ class RemoteDriver:
         elif isinstance(service, KernelService):
             service = await asyncio.to_thread(service.with_saved_address, mount)
         return service, mount
-
-
-async def _after_write_back(service: RcloneService, mount: Staging, unsent: UnsentWrites) -> UnsentWrites:
-    """Give the waiting files time for their upload, and report those that remain.
-
-    Files that are closed meanwhile belong to the next report. Otherwise, one pod that keeps writing would keep all
-    other pods of its claim from finishing.
-    """
-    deadline = time.monotonic() + WRITE_BACK_SECONDS
-    while unsent.waiting and not unsent.error and time.monotonic() < deadline:
-        await asyncio.sleep(WRITE_BACK_POLL_SECONDS)
-        earlier = set(unsent.waiting)
-        current = await asyncio.to_thread(service.unsent_writes, mount)
-        unsent = replace(current, waiting=[path for path in current.waiting if path in earlier])
-    return unsent
 
 
 async def _secret_of_check(source: Obj, access: VolumeAccess) -> dict[str, str]:

@@ -24,6 +24,7 @@ from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.mistakes import name_mistakes
 from windlass_cluster.rollouts.upgrade.defaults.conflicts import find_conflicts
+from windlass_cluster.volumes import reject_mount_caches
 
 
 def main(result: str, config: str = "") -> None:
@@ -35,6 +36,7 @@ def main(result: str, config: str = "") -> None:
             manager.load()
             problems = find_problems(manager)
         if result == os.devnull:
+            reject_mount_caches(_data_dir())
             problems += _option_problems(manager, config_path)
             problems += find_conflicts(_data_dir())
     except WindlassError as error:

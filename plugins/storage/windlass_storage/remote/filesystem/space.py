@@ -47,7 +47,7 @@ class Space:
 
     def is_exhausted(self) -> bool:
         """Return whether the spool is large, and its writes fail or are about to. Raises OSError."""
-        if not os.path.isdir(self._directory):  # an earlier release's mount may have none
+        if not os.path.isdir(self._directory):  # a mount that still has an rclone cache
             return False
         disk = os.statvfs(self._directory)
         capacity = disk.f_blocks * disk.f_frsize

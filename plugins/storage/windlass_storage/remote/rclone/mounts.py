@@ -18,7 +18,7 @@ from windlass_storage.remote.programs import detach, in_worker, require
 from windlass_storage.remote.rclone.apparmor import apparmor_advice
 from windlass_storage.remote.rclone.daemon import Daemon, wait_until
 from windlass_storage.remote.rclone.files import RcloneFiles, explain, require_rclone
-from windlass_storage.remote.rclone.former_cache import FormerCache
+from windlass_storage.remote.rclone.mount_caches import describe_caches
 from windlass_storage.remote.service import Staging
 from windlass_storage.remote.share import Share
 from windlass_storage.remote.worker.layout import DATA, Layout, ShareError
@@ -62,10 +62,6 @@ class RcloneService:
         directory = spool.aside if set_aside else ""
         return UnsentWrites(waiting, explain(error, dict(self.secret)), still_open, set_aside, directory)
 
-    def uploads_after_close(self, staging: Staging) -> bool:
-        """Return whether a volume has an `rclone mount` of 0.5, on which every file waits for a moment."""
-        return self._former_cache(staging).exists() and self._daemon(staging).is_running()
-
     def describe_unsent(self, staging: Staging) -> str:
         """Describe the writes that wait in a volume's spool, or return ''."""
         count = len(self._records(staging))
@@ -106,14 +102,14 @@ class RcloneService:
         daemon = self._daemon(staging)
         if self._is_current(staging):
             return False
+        self._reject_cache(staging)
         self.call("data_of", staging.name)  # first, so that wrong credentials stop no working mount
         daemon_is_new = not daemon.directory.exists()
-        if self._is_mounted(staging) and not self._former_cache(staging).exists():
+        if self._is_mounted(staging):
             daemon.configure(self.share.address, dict(self.secret), self._path(staging))
             return False
         self.abort(staging)
         self._fence_if_superseded(staging)
-        self._former_cache(staging).move_to(self._spool(staging), is_exclusive=staging.is_exclusive)
         if staging.is_exclusive:
             self.call("note_writer", staging.name, self.node_name)
         daemon.configure(self.share.address, dict(self.secret), self._path(staging))
@@ -142,6 +138,7 @@ class RcloneService:
 
     def unstage(self, staging: Staging) -> None:
         """Wait for the uploads, and remove the process with its spool and credentials."""
+        self._reject_cache(staging)
         if self._records(staging):
             self._upload(staging)
         self.abort(staging)
@@ -158,7 +155,6 @@ class RcloneService:
         """End the process, and move its unsent files to where an administrator can recover them."""
         self.abort(staging)
         spool = self._spool(staging)
-        self._former_cache(staging).move_to(spool, is_exclusive=staging.is_exclusive)
         records = spool.records()
         for content, record in records.items():
             spool.set_aside(content, record)
@@ -190,8 +186,12 @@ class RcloneService:
             self.fence(staging)
 
     def _records(self, staging: Staging) -> list[Record]:
-        records = [*self._former_cache(staging).records(), *self._spool(staging).records().values()]
-        return sorted(records, key=lambda record: record.path)
+        return sorted(self._spool(staging).records().values(), key=lambda record: record.path)
+
+    def _reject_cache(self, staging: Staging) -> None:
+        problem = describe_caches(self.state_dir, self._daemon(staging).directory.name)
+        if problem:
+            raise ShareError(problem)
 
     def _is_mounted(self, staging: Staging) -> bool:
         return self._daemon(staging).is_running() and bool(mounts.mounted_kind(staging.path))
@@ -222,6 +222,3 @@ class RcloneService:
 
     def _spool(self, staging: Staging) -> Spool:
         return self._daemon(staging).spool(self._aside(staging))
-
-    def _former_cache(self, staging: Staging) -> FormerCache:
-        return FormerCache(self._daemon(staging), f"{self._path(staging)}/{DATA}")

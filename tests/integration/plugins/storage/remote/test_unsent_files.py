@@ -1,27 +1,21 @@
 """A file that the server does not take is an error for its program, stays reported, and overwrites nothing newer."""
 
-import asyncio
 import errno
 import json
 import os
 import shutil
 import subprocess
-from contextlib import contextmanager
 from dataclasses import replace
 
 import pytest
 
 from tests.support.bucket import serving_bucket
 from tests.support.remote_mounts import DATA, Mount, remote_volume
-from tests.support.remote_storage import parameters_of
 from tests.support.waiting import wait_until
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.unsent_writes import UnsentWrites
 from windlass_storage.remote.driver import RemoteDriver
 from windlass_storage.remote.rclone.daemon import Daemon
-from windlass_storage.remote.rclone.files import remote_environment, remote_path
-from windlass_storage.remote.service import Staging
-from windlass_storage.remote.share import DRIVER
 from windlass_storage.remote.worker.layout import ShareError
 
 pytestmark = [pytest.mark.root, pytest.mark.rclone]
@@ -240,112 +234,3 @@ def test_check_has_the_remedy_for_apparmor(volume, tmp_path, monkeypatch):
     with pytest.raises(ShareError, match="mount failed: Permission denied") as raised:
         Mount(volume, "volumes/remote").service.check_node()
     assert f'-> "{tmp_path}/**/",' in str(raised.value)
-
-
-@contextmanager
-def steady_writer(mount):
-    """Close a new file more often than `rclone mount` uploads one."""
-    script = 'while true; do n=$((n + 1)); echo text >"$0/file-$n"; sleep 0.2; done'
-    with subprocess.Popen(["sh", "-c", script, mount.path]) as writer:
-        try:
-            wait_until((mount / "file-2").exists)
-            yield
-        finally:
-            writer.kill()
-
-
-def reported_by_driver(volume, mount):
-    source = {"driver": DRIVER, "volumeHandle": "pvc-1", "volumeAttributes": parameters_of(volume.url)}
-    driver = RemoteDriver(mount.directory, "node1")
-    return asyncio.run(driver.node_get_unsent_writes({"spec": {"csi": source}}, str(mount.path)))
-
-
-class TestMountOfAnEarlierRelease:
-    """Windlass 0.5 ran `rclone mount`."""
-
-    LAUNCH = 'exec >>"$0/lock"; flock 1; "$@" 2>"$0/log" & echo $! >"$0/pid"'
-
-    def start(self, volume, *, is_exclusive=False):
-        mount = Mount(volume, "node1")
-        mount.staging = Staging("pvc-1", str(mount.path), is_exclusive)
-        state = mount.directory / "rclone/pvc-1_staging"
-        state.mkdir(parents=True)
-        mount.path.mkdir()
-        (state / "secret").write_text(json.dumps(volume.secret))
-        address = mount.service.share.address
-        flags = ["--vfs-cache-mode=writes", "--vfs-write-back=1s", f"--cache-dir={state}/cache"]
-        command = ["rclone", "mount", remote_path(address, DATA), mount.path, *flags]
-        environment = os.environ | remote_environment(state, address, volume.secret)
-        subprocess.run(["sh", "-c", self.LAUNCH, state, *command], env=environment, check=True)
-        wait_until(lambda: mounts.mounted_kind(str(mount.path)))
-        return mount, Daemon(state)
-
-    def test_it_keeps_running_and_is_reported(self, volume):
-        mount, daemon = self.start(volume)
-        pid = daemon.pid()
-        volume.fill()
-        with (mount / "open").open("wb", buffering=0) as file:
-            file.write(b"open")
-            (mount / "closed").write_bytes(b"closed")
-            mount.start()
-            assert daemon.pid() == pid
-            wait_until(lambda: mount.unsent().waiting == ["closed"] and "Quota" in mount.unsent().error)
-        volume.make_room()
-        mount.service.unstage(mount.staging)
-        assert volume.files() == {"open": b"open", "closed": b"closed"}
-
-    def test_a_steady_writer_leaves_no_waiting_file(self, volume):
-        """Otherwise, no other pod of the claim could finish on that node."""
-        mount, _ = self.start(volume)
-        with steady_writer(mount):
-            wait_until(lambda: not reported_by_driver(volume, mount).waiting, details=mount.unsent)
-
-    def test_a_file_that_was_just_closed_is_uploaded_or_reported(self, volume):
-        mount, _ = self.start(volume)
-        (mount / "result").write_bytes(b"text")
-        wait_until(lambda: mount.unsent().waiting or volume.files())
-        waiting = reported_by_driver(volume, mount).waiting
-        assert "result" in [*waiting, *volume.files()]
-
-    def test_the_driver_reports_a_file_that_the_server_rejects(self, volume):
-        mount, _ = self.start(volume)
-        volume.fill()
-        (mount / "result").write_bytes(b"text")
-        wait_until(lambda: mount.unsent().waiting)
-        assert reported_by_driver(volume, mount).waiting == ["result"]
-
-    def test_a_past_failure_is_no_error_of_a_later_file(self, volume):
-        mount, _ = self.start(volume)
-        volume.fill()
-        (mount / "first").write_bytes(b"text")
-        wait_until(lambda: mount.unsent().error)
-        volume.make_room()
-        mount.wait_for_uploads()
-        with steady_writer(mount):
-            assert mount.service.fault(mount.staging) == ""
-
-    def test_an_open_file_that_keeps_changing_is_reported(self, volume, monkeypatch):
-        monkeypatch.setattr("windlass_storage.remote.rclone.mounts.OVERDUE_SECONDS", 1.0)
-        mount, _ = self.start(volume)
-        with (mount / "log").open("wb", buffering=0) as file:
-
-            def append_and_list():
-                file.write(b"line\n")
-                return mount.unsent().still_open
-
-            assert wait_until(append_and_list) == ["log"]
-
-    @pytest.mark.parametrize("is_exclusive", [False, True])
-    def test_its_cache_is_taken_over(self, volume, is_exclusive):
-        volume.bucket.objects[f"{DATA}/old"] = b"stored"
-        mount, _ = self.start(volume, is_exclusive=is_exclusive)
-        volume.fill()
-        (mount / "part").mkdir()
-        (mount / "part/new").write_bytes(b"new")
-        (mount / "old").write_bytes(b"cached")
-        wait_until(lambda: mount.unsent().waiting == ["old", "part/new"] and mount.unsent().error)
-        mount.crash()
-        volume.make_room()
-        mount.start().wait_for_uploads()
-        assert volume.files() == {"part/new": b"new", "old": b"cached" if is_exclusive else b"stored"}
-        assert mount.set_aside() == ({} if is_exclusive else {"old": b"cached"})

@@ -18,7 +18,7 @@ PATH = "/history.windlass.dev/v1/pods"
 MAX_PODS = 10_000
 """The server's limit."""
 READ_FAILED = b"failed to read the log: "
-"""Begins the line with which a node ends a log that it cannot read. Up to 0.5.0, the response then looks complete."""
+"""Begins the line with which a node ends a log that it cannot read."""
 
 
 def warn(text: str) -> None:
@@ -44,7 +44,7 @@ def read_records(scope: Scope, filters: Mapping[str, str], params: Mapping[str, 
     try:
         listed = scope.read(PATH, {"namespace": scope.namespace, "limit": str(MAX_PODS), **period, **filters})
     except ApiError as error:
-        if error.code not in (403, 404):  # an older server, or one on which the plugin is blocked
+        if error.code not in (403, 404):  # otherwise the plugin is blocked, or the user may not read it
             warn(f"deleted pods are left out, because the history cannot be read: {error}")
         return None
     if listed["more"] and "limit" not in filters:

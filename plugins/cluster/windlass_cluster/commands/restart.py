@@ -35,7 +35,6 @@ from windlass_cluster.growth.lock import restarting, unchanged
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.lifecycle.rolling_restart import RestartError, restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
-from windlass_cluster.lifecycle.single_process import as_running
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.machine.by_hand import prepare_machine, runs_other_python
@@ -212,8 +211,6 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, options: Options
         if ZOOKEEPER in chosen:
             restart_member(cluster, data_dir, processes, is_named=bool(names))
         others = [name for name in chosen if name != ZOOKEEPER]
-        if names:
-            cluster = as_running(cluster, processes)
         restart_processes(cluster, data_dir, processes, drivers, others, extend_addresses=extend_addresses)
     processes.keep_running()
     report_degradations(cluster, data_dir)

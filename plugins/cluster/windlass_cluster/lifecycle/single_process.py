@@ -1,6 +1,5 @@
 """`up --single-process`: start the API server, the manager and this machine's own host agent as one process."""
 
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,16 +23,6 @@ def shareable_processes(cluster: Cluster) -> list[str]:
         return []
     has_own_agent = cluster.has_agents and not cluster.nodes
     return ["apiserver", "manager", "hostagent"] if has_own_agent else ["apiserver", "manager"]
-
-
-def as_running(cluster: Cluster, processes: ProcessTable) -> Cluster:
-    """Return a cluster without the option if its servers run separately, as after a return to an earlier release.
-
-    That release's `upgrade` restarts the processes by name, and its health checks cannot find a shared one.
-    """
-    if processes.sharing() or processes.running().isdisjoint(shareable_processes(cluster)):
-        return cluster
-    return replace(cluster, single_process=False)
 
 
 def check_single_process(cluster: Cluster) -> None:

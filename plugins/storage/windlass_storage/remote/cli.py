@@ -17,7 +17,7 @@ from windlass.commands import Columns, Seconds, plugin_options
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME
 from windlass_kinds.objects.volumes import is_default_class
 from windlass_storage.remote import classes, credentials
-from windlass_storage.remote.node_checks import NodeChecks, nodes_to_check, require_changeable_addresses, trial_secret
+from windlass_storage.remote.node_checks import NodeChecks, nodes_to_check, trial_secret
 from windlass_storage.remote.share import LOCATION, PROVISIONER, Share, parse_address
 
 PLUGIN = "windlass-storage-remote"
@@ -103,8 +103,6 @@ async def _update(client: Client, existing: Obj, url: str, flags: Mapping[str, A
     stored = await classes.read_credentials(client, name)
     known = {key: value for key, value in stored.items() if key != LOCATION}
     checked = credentials.gather(share.address, flags, known, is_new=False)
-    if share != current:
-        await require_changeable_addresses(client)
     await _check_from_nodes(client, replace(share, url=url), checked, flags, is_new=False)
 
     volumes = await classes.volumes_on(client, share)

@@ -5,7 +5,6 @@ succeeded. Otherwise its Event has the error.
 """
 
 import asyncio
-import re
 import secrets
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -21,7 +20,6 @@ from windlass_storage.remote.share import DRIVER, PROVISIONER, SYSTEM, Share
 LABEL = "windlass.dev/storage-check"
 """Selects the pods of one step."""
 POLL_SECONDS = 0.25
-_AGENT_WITH_FIXED_ADDRESSES = re.compile(r"windlass\.0\.5\.")
 
 
 async def nodes_to_check(client: Client, skipped: Collection[str]) -> list[str]:
@@ -38,20 +36,9 @@ async def nodes_to_check(client: Client, skipped: Collection[str]) -> list[str]:
         if not is_condition_true(nodes[name].get("status", {}).get("conditions"), "Ready"):
             failures[name] = "it is not ready"
         elif PROVISIONER not in labels_of(nodes[name]):
-            failures[name] = "it has an older Windlass, may not mount, or blocks the plugin windlass-storage-remote"
+            failures[name] = "it may not mount, or blocks the plugin windlass-storage-remote"
     _reject(failures)
     return names
-
-
-async def require_changeable_addresses(client: Client) -> None:
-    """Raise WindlassError if a node would go on using a share's earlier address, even one that is not checked."""
-    outdated = []
-    for node in (await client.list(NODES))["items"]:
-        version = node.get("status", {}).get("nodeInfo", {}).get("kubeletVersion", "")
-        if _AGENT_WITH_FIXED_ADDRESSES.search(version):
-            outdated.append(node["metadata"]["name"])
-    if outdated:
-        raise WindlassError(f"Windlass 0.5 would keep using the earlier address; first upgrade {', '.join(outdated)}")
 
 
 def _reject(failures: Mapping[str, str]) -> None:

@@ -15,7 +15,6 @@ from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import memory
 from windlass_cluster.lifecycle.single_process import (
-    as_running,
     check_single_process,
     shareable_processes,
     start_single_process,
@@ -123,21 +122,6 @@ def test_the_process_starts_only_with_the_option_and_beside_none_of_its_servers(
     processes = Mock(running=lambda: running)
     start_single_process(replace(cluster, runtime=""), DataDir(tmp_path), processes, drivers=None)
     assert processes.start_together.call_count == starts
-
-
-def test_servers_that_an_earlier_release_has_started_stay_separate(table):
-    table.stop("apiserver", 10)
-    table.start("apiserver", SLEEPER)
-    assert as_running(SINGLE, table) == SEPARATE
-
-
-def test_servers_that_share_a_process_stay_together(table):
-    assert as_running(SINGLE, table) == SINGLE
-
-
-def test_the_servers_of_a_crashed_process_stay_together(table):
-    table.get("apiserver").stop(10)
-    assert as_running(SINGLE, table) == SINGLE
 
 
 def test_several_workers_are_rejected(tmp_path):

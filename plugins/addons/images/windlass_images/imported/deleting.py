@@ -94,7 +94,7 @@ async def _delete_on_nodes(client: Client, name: str) -> tuple[dict[str, Obj], l
             holders[node] = json.loads(response.body)
         elif response.status in (401, 403):
             raise error_of(response)
-        elif response.status not in (404, 405):  # an older agent has no such method, and protects no image
+        elif response.status != 404:  # otherwise the Node was deleted meanwhile
             errors.append(f"{node}: {error_of(response)}")
 
     nodes = await client.list(NODES, metadata_only=True)

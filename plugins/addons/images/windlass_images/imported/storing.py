@@ -23,7 +23,6 @@ from windlass_oci.content import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
 
 async def store_archive(client: Client, path: Path, report: Callable[[str], None]) -> None:
     """Store each named image, for every platform. Raises WindlassError and OSError."""
-    await list_imports(client.transport)  # an older API server would store the images, and collect them a day later
     with ExitStack() as stack:
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="windlass-", dir=staging_directory())))
         opening = ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, scratch=scratch)

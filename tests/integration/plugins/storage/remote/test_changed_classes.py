@@ -1,6 +1,5 @@
 """`windlass storage add` for a class that has claims, with the real driver on a simulated node."""
 
-import re
 import subprocess
 import sys
 
@@ -15,7 +14,7 @@ from windlass.client import Client
 from windlass.plugin.interfaces.volume_secrets import using_secret
 from windlass_kinds.objects.volumes import is_default_class
 from windlass_kinds.rules.remote_volumes import SECRET_CLASS
-from windlass_storage.remote import cli, node_checks
+from windlass_storage.remote import cli
 from windlass_storage.remote.driver import RemoteDriver
 from windlass_storage.remote.share import Share
 
@@ -61,16 +60,13 @@ def copy_of(share, name):
     return copy
 
 
-def test_claims_follow_a_directory_to_its_new_address(site, tmp_path, monkeypatch):
+def test_claims_follow_a_directory_to_its_new_address(site, tmp_path):
     old = mounted_share(tmp_path / "old")
     site.storage("add", "nas", old, "--default")
     volume = site.claim("data")
     before = site.cluster.get("storageclasses", "nas")
     assert "is a different one" in site.storage("add", "nas", mounted_share(tmp_path / "empty"), code=1)
     new = copy_of(old, "new")
-    with monkeypatch.context() as patch:
-        patch.setattr(node_checks, "_AGENT_WITH_FIXED_ADDRESSES", re.compile("windlass"))
-        assert "first upgrade node1" in site.storage("add", "nas", new, code=1)
     assert site.cluster.get("storageclasses", "nas") == before
 
     assert f"changed from {old}" in site.storage("add", "nas", new)

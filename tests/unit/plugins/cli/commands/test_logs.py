@@ -171,7 +171,7 @@ def ending(server):
     return server
 
 
-@pytest.mark.parametrize("end", [[LOST], []], ids=["aborted", "earlier agent"])
+@pytest.mark.parametrize("end", [[LOST], []], ids=["aborted", "ended"])
 async def test_the_nodes_error_line_is_a_warning_and_the_log_is_resumed(follow, end):
     server = Server(pod("running"), [A + FAILED, *end], [A, B, EXITED], [B])
     warning = b"warning: pod/web/main: failed to read the log: Docker has died; retrying\n"

@@ -63,7 +63,6 @@ INTERNAL = {
     ("windlass.plugin.hostfs.log_rotation", "BACKUPS"),
     ("windlass.plugin.hostfs.log_rotation", "MAX_BYTES"),
     ("windlass_hostlib.hostnet.firewall", "nftables_port_advice"),
-    ("windlass.plugin.interfaces.proxy", "COPIED_TO_ANNOTATION"),
     ("windlass.plugin.interfaces.proxy", "STANDBY_NODES"),
     ("windlass.plugin.interfaces.proxy", "balancer_records"),
     ("windlass.testing.conformance.runtime_devices", "RuntimeDevicesConformance"),

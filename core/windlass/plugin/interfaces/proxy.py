@@ -25,22 +25,20 @@ NODE_ADDRESSES = "windlass.dev/node-addresses"
 A driver finds the records among the annotations of the Service that the agent passes to it.
 """
 BALANCER_RECORDS = (ANNOUNCED_BY, STANDBY_NODES, NODE_ADDRESSES)
-"""The conditions, and former annotations, in which a Service records where its load balancer runs."""
-COPIED_TO_ANNOTATION = "CopiedToAnnotation"
+"""The conditions in which a Service records where its load balancer runs."""
 
 
 def balancer_records(service: Mapping[str, Any]) -> dict[str, str]:
     """Return the load balancer's records of a Service by name. Each is the message of a condition in its status.
 
-    Releases before 0.3.0 write annotations instead. While one may be the leader, the annotations take precedence.
+    A stored Service without such conditions may have annotations of the same names.
     """
     conditions = (service.get("status") or {}).get("conditions") or ()
     recorded = [condition for condition in conditions if condition.get("type") in BALANCER_RECORDS]
+    if recorded:
+        return {condition["type"]: condition.get("message") or "" for condition in recorded}
     annotations = annotations_of(service)
-    annotated = {name: annotations[name] for name in BALANCER_RECORDS if name in annotations}
-    if annotated and all(condition.get("reason") == COPIED_TO_ANNOTATION for condition in recorded):
-        return annotated
-    return {condition["type"]: condition.get("message") or "" for condition in recorded}
+    return {name: annotations[name] for name in BALANCER_RECORDS if name in annotations}
 
 
 @dataclass(frozen=True, slots=True)

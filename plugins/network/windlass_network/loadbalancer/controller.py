@@ -11,7 +11,6 @@ this controller: it may have run on the same machine.
 prefix `metallb.universe.tf/`. Those other than `loadBalancerIPs` and `allow-shared-ip` are ignored, with an event.
 """
 
-import asyncio
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -44,7 +43,7 @@ from windlass_network.loadbalancer.plan import (
     parse_pool,
     pools_for,
 )
-from windlass_network.loadbalancer.records import Records, reads_only_annotations
+from windlass_network.loadbalancer.records import Records
 from windlass_network.loadbalancer.sharing import (
     ignored_annotations,
     ports_of,
@@ -90,7 +89,6 @@ class LoadBalancerController:
         self._services.add_index("balancer", lambda service: ["ours"] if is_ours(service, self._class) else [])
         self._services.add_index("node-port", lambda service: ports_of(service["spec"], "nodePort"))
         self._nodes.add_index("balancer-node-ip", node_ips)
-        self._nodes.add_index("balancer-release", lambda node: ["earlier"] if reads_only_annotations(node) else [])
         self._services.add_index("balancer-sharing", _sharing_keys)
         self._allocated: dict[str, dict[str, Obj]] = {}
         """The Services that each address was allocated to, as of that moment. The informer may not show that yet."""
@@ -108,9 +106,6 @@ class LoadBalancerController:
         ]
         try:
             await reconcile_loop(self._queue, self.reconcile, controller=NAME, workers=1)
-        except asyncio.CancelledError:
-            await self._records.annotate_for_downgrade(self._services.by_index("balancer", "ours"))
-            raise
         finally:
             for stop in stops:
                 stop()
@@ -284,7 +279,7 @@ class LoadBalancerController:
         """
         ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
         assigned = assigned_addresses(service)
-        # A Node's address needs no record: 0.2.0 lost it with the annotations.
+        # A Node's address needs no record: `kubectl replace` may have removed one that was stored as an annotation.
         unrecorded = {entry.get("ip") or "" for entry in ingress}.difference(assigned)
         return not all(self._nodes.by_index("balancer-node-ip", ip) for ip in unrecorded)
 
@@ -356,9 +351,8 @@ class LoadBalancerController:
             STANDBY_NODES: ",".join(standbys),
             NODE_ADDRESSES: ",".join(addresses) if on_nodes else "",
         }
-        has_earlier_nodes = bool(self._nodes.count("balancer-release", "earlier"))
         try:
-            await self._records.write(service, addresses, records, copy=has_earlier_nodes)
+            await self._records.write(service, addresses, records)
         except NotFoundError:
             return
         if node and node != balancer_records(service).get(ANNOUNCED_BY):
@@ -372,9 +366,9 @@ ANYWHERE: Obj = {"spec": {}}
 ON_CONTROL_PLANES: Obj = {"metadata": {"namespace": "kube-system"}, "spec": {"loadBalancerClass": API_ADDRESS_CLASS}}
 
 
-def _eligibility(node: Obj) -> tuple[list[list[str]], list[str], bool]:
+def _eligibility(node: Obj) -> tuple[list[list[str]], list[str]]:
     eligible = [candidates(service, [node], ()) for service in (ANYWHERE, ON_CONTROL_PLANES)]
-    return eligible, internal_ips(node), reads_only_annotations(node)
+    return eligible, internal_ips(node)
 
 
 def _request(service: Obj) -> tuple[Any, ...]:

@@ -1,6 +1,5 @@
 """The load balancer's controller on a whole control plane: addresses given out, moved, freed and refused."""
 
-import asyncio
 from dataclasses import replace
 
 import pytest
@@ -304,10 +303,6 @@ async def annotated(cluster, name, expected):
     return await cluster.eventually(find)
 
 
-async def runs(cluster, name, version):
-    await cluster.client.patch(NODES, name, {"status": {"nodeInfo": {"kubeletVersion": version}}}, subresource="status")
-
-
 async def replace_with_its_file(cluster, name):
     spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
     return await cluster.client.update(SERVICES, {"metadata": {"name": name, "namespace": "default"}, "spec": spec})
@@ -358,36 +353,6 @@ async def test_node_addresses_from_0_2_are_adopted(cluster, annotations):
     await stored_by_0_2(cluster, "web", annotations, "192.0.2.1")
     await without_pools(cluster)
     assert balancer_records(await annotated(cluster, "web", {})) == ON_NODES
-
-
-@pytest.mark.parametrize("version", ["v1.32.0", "v1.34.0+windlass.0.2.0"])
-async def test_records_are_annotations_too_while_a_node_runs_an_earlier_release(cluster, version):
-    await without_pools(cluster)
-    await make(cluster, "web")
-    await annotated(cluster, "web", {})
-    await runs(cluster, "n2", version)
-    await annotated(cluster, "web", ON_NODES)
-    assert balancer_records(await replace_with_its_file(cluster, "web")) == ON_NODES
-    await annotated(cluster, "web", ON_NODES)
-    await runs(cluster, "n2", "v1.34.0+windlass.0.3.0")
-    await annotated(cluster, "web", {})
-
-
-def test_agents_follow_a_leader_of_0_2_while_the_records_are_copied():
-    condition = {"type": ANNOUNCED_BY, "reason": "CopiedToAnnotation", "message": "n1"}
-    service = {"metadata": {"annotations": {ANNOUNCED_BY: "n2"}}, "status": {"conditions": [condition]}}
-    assert balancer_records(service) == {ANNOUNCED_BY: "n2"}
-
-
-async def test_a_stopping_controller_leaves_the_annotation_that_0_2_needs(cluster):
-    await without_pools(cluster)
-    controller = cluster.tasks[-1]
-    await make(cluster, "web")
-    await annotated(cluster, "web", {})
-    await cluster.eventually(lambda: balancer_records(cluster.informers.informer(SERVICES).get("default", "web")))
-    controller.cancel()
-    await asyncio.wait([controller])
-    assert (await cluster.client.get(SERVICES, "web", "default"))["metadata"]["annotations"] == ON_NODES
 
 
 async def test_the_conditions_of_other_controllers_stay(cluster):

@@ -27,7 +27,6 @@ from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import start_member
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.sockets import hold_sockets
 from windlass_cluster.store.access import StoreAccess
 
 SYSTEM_NAMESPACE = "core/namespaces/_/kube-system"
@@ -72,7 +71,6 @@ class Conversion:
     def pause(self) -> None:
         """Stop the only writer. The manager stops first, so that it sees no gap in the nodes' heartbeats."""
         progress("Pausing the API server; pods keep running")
-        hold_sockets(self.processes.get("apiserver"), self.cluster.port, self.data_dir.api_keeper)
         for name in ("manager", "apiserver"):
             self.processes.end(name, GRACE_SECONDS)
 

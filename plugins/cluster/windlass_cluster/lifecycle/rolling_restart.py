@@ -25,9 +25,6 @@ from windlass_cluster.lifecycle.single_process import shareable_processes, start
 from windlass_cluster.lifecycle.zookeeper import end_member_if_spared, start_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.sockets import hold_sockets
-
-DNS_PORT = 53
 
 
 class RestartError(WindlassError):
@@ -81,8 +78,6 @@ def _restart_servers(
     names: Sequence[str],
     extend_addresses: ExtendAddresses | None,
 ) -> None:
-    for name in names:
-        _hold_sockets(cluster, data_dir, processes, name)
     with _node_kept_ready(cluster, data_dir, processes, names[-1], extend_addresses):
         for name in (*names[1:], names[0]):  # the others need the API server to stop cleanly
             processes.end(name, GRACE_SECONDS)
@@ -105,15 +100,6 @@ def restart_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable,
     finally:
         processes.keep_running(ZOOKEEPER)
     report(f"restarted {ZOOKEEPER}")
-
-
-def _hold_sockets(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
-    """Keep a process's listening sockets open during its restart, so that clients wait instead of failing."""
-    if name == "apiserver":
-        hold_sockets(processes.get(name), cluster.port, data_dir.api_keeper)
-    for member in members(cluster, data_dir):
-        if member.process == name:
-            hold_sockets(processes.get(name), DNS_PORT, data_dir.dns_keeper(member.name))
 
 
 def _node_kept_ready(

@@ -78,7 +78,6 @@ def test_a_restart_renews_while_the_agent_is_slow_to_start(api, monkeypatch):
     monkeypatch.setattr(node_lease, "RENEWALS_PER_DURATION", 4000)
     monkeypatch.setattr(rolling_restart, "Api", SimpleNamespace(of_agent=lambda *_: api))
     monkeypatch.setattr(rolling_restart, "members", lambda *_: [MEMBER])
-    monkeypatch.setattr(rolling_restart, "_hold_sockets", lambda *_: None)
     monkeypatch.setattr(rolling_restart, "_start", lambda *_: api.written.wait(60))
     processes = SimpleNamespace(running=lambda: {"hostagent"}, end=lambda *_: None, keep_running=lambda _: None)
     processes.sharing = dict

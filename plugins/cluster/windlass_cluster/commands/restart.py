@@ -144,6 +144,7 @@ def _running_machine(names: tuple[str, ...], data_dir: DataDir) -> tuple[Cluster
         if names:
             advice += f"; {_application_advice(names[0])}"
         raise ConfigError(f"no cluster is running in {data_dir.root}; {advice}")
+    processes.require_replaceable_supervisor()
     click.get_current_context().with_resource(restarting(data_dir))
     own = process_names(known, data_dir)
     unknown = sorted(set(names) - set(own))

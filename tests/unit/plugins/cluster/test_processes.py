@@ -5,7 +5,6 @@ import os
 import signal
 import socket
 import stat
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -171,25 +170,19 @@ def test_a_process_whose_record_cannot_be_written_is_restarted_found_and_stopped
 def test_a_supervisor_of_an_earlier_release_is_replaced(table):
     record = table.start("a", SLEEPER)
     table.keep_running()
-    old, table._control.revision = table.supervisor_pid(), 1
+    old, table._control.revision = table.supervisor_pid(), 2
     table.start("b", SLEEPER)
     assert (table.supervisor_pid() != old, record.running) == (True, True)
     record.stop(10)
     wait_until(lambda: table.get("a").restarts == 1)
 
 
-def test_an_earlier_supervisor_stays_while_its_foreground_command_waits_for_it(table):
+def test_a_supervisor_that_cannot_be_replaced_is_named_and_stays(table):
     table.start("a", SLEEPER)
     table.keep_running()
     old, table._control.revision = table.supervisor_pid(), 1
-    program = (
-        f"from windlass.plugin.hostfs.descriptors import pidfd_open; pidfd_open({old}); print(flush=True); input()"
-    )
-    command = [sys.executable, "-c", program, "--foreground"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as foreground:
-        foreground.stdout.readline()
+    with pytest.raises(WindlassError, match="more than one release behind; run `systemctl restart"):
         table.start("b", SLEEPER)
-        foreground.communicate(b"\n")
     assert table.supervisor_pid() == old
 
 

@@ -73,21 +73,6 @@ class Control:
             raise ConnectionResetError("it closed the connection")
         return dict(json.loads(line))
 
-    def is_awaited_by_old_foreground(self) -> bool:
-        """Return whether an earlier release's `--foreground` waits for this supervisor, and would fail if it exited.
-
-        That would stop the systemd unit in the middle of an upgrade, or the container with all its pods.
-        """
-        if self.revision > 1:
-            return False
-        for process in Path("/proc").glob("[0-9]*"):
-            with suppress(OSError):
-                if b"--foreground" in (process / "cmdline").read_bytes().split(b"\0"):
-                    descriptors = (path.read_text() for path in (process / "fdinfo").iterdir())
-                    if any(f"\nPid:\t{self.pid}\n" in text for text in descriptors):  # a pidfd
-                        return True
-        return False
-
     def kill(self) -> None:
         """Kill the supervisor. Its shell starts another, which adopts the processes."""
         if self.pid:  # 0 from another PID namespace

@@ -87,6 +87,15 @@ class ProcessTable(Records):
         control = self._connected()
         return control.pid if control else None
 
+    def require_replaceable_supervisor(self) -> None:
+        """Raise WindlassError for one of revision 1. Its `up --foreground` would exit with it, and stop a container."""
+        control = self._connected()
+        if control and control.revision == 1:
+            raise WindlassError(
+                f"the supervisor (pid {control.pid}) is more than one release behind; run `systemctl restart "
+                "windlass`, or without a unit `windlass down --keep-pods` and `windlass up`"
+            )
+
     def replace_supervisor(self) -> None:
         """Start a supervisor from the installed code, which adopts the processes. Raises WindlassError."""
         self.disconnect()
@@ -111,11 +120,12 @@ class ProcessTable(Records):
         return self._control
 
     def _supervisor(self) -> Control:
-        """Connect to the supervisor, and start it first if none runs or it is from an earlier release."""
+        """Connect to the supervisor, and start it first if none runs or it has a lower revision."""
         control = self._connected()
         if control is None:
             return self._start_supervisor()
-        if control.revision < REVISION and not control.is_awaited_by_old_foreground():
+        self.require_replaceable_supervisor()
+        if control.revision < REVISION:
             control.kill()
             self.disconnect()
             control = self._start_supervisor()

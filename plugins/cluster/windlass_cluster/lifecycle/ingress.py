@@ -4,8 +4,6 @@ The proxy outlives its controller, as pods outlive their agent. Only `windlass i
 """
 
 import json
-import os
-import signal
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -17,7 +15,7 @@ from windlass.cli.local.cluster import LOOPBACK
 from windlass.cli.local.command_lines import WINDLASS, arguments
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.preflight import is_local_address, is_port_free
-from windlass.cli.local.processes.records import ProcessRecord, clean_environment
+from windlass.cli.local.processes.records import clean_environment
 from windlass.cli.local.ready import NotReadyError, log_tail, wait_until
 from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs.privileges import Ability, can
@@ -87,7 +85,7 @@ def wait_for_ingress(cluster: Cluster, data_dir: DataDir, member: Member, proces
 
     def has_reported() -> bool:
         record = processes.get(name)
-        return record is not None and (not _keeps_proxy(record) or _state(data_dir, member).get("pid") == record.pid)
+        return record is not None and _state(data_dir, member).get("pid") == record.pid
 
     wait_until(
         has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir), goal=lambda: "configure the proxy"
@@ -97,29 +95,14 @@ def wait_for_ingress(cluster: Cluster, data_dir: DataDir, member: Member, proces
         raise NotReadyError(f"{name}: {problem}; {log_tail(processes, name)}")
 
 
-def end_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Stop a node's controller and leave its proxy running. The record stays."""
-    name = ingress_process(member)
-    record = processes.get(name)
-    # The controller of an earlier release stops the proxy on SIGTERM, so it is killed instead. Its proxy can be adopted
-    # if it has the directory `passwords`.
-    if record and not _keeps_proxy(record) and any((data_dir.root / name).glob("*/passwords")):
-        _state_file(data_dir, member).touch(0o600)
-        processes.release(name)
-        if record.running:
-            os.kill(record.pid, signal.SIGKILL)
-    processes.end(name, GRACE_SECONDS)
-
-
-def stop_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+def stop_controller(member: Member, processes: ProcessTable) -> None:
     """Stop a node's controller, delete its record, and leave its proxy running."""
-    end_controller(data_dir, member, processes)
     processes.stop(ingress_process(member), GRACE_SECONDS)
 
 
 def remove_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
     """Stop a node's controller and the proxy, and undo its changes to the host. Raises WindlassError."""
-    stop_controller(data_dir, member, processes)
+    stop_controller(member, processes)
     if not _state_file(data_dir, member).exists():
         return
     command = [*_command(cluster, data_dir, member), "--cleanup"]
@@ -154,11 +137,6 @@ def ingress_warnings(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
         state = _state(data_dir, member)
         for problem in filter(None, (state.get("problem"), *state.get("warnings", ()))):
             yield f"{ingress_process(member)}: {problem}"
-
-
-def _keeps_proxy(record: ProcessRecord) -> bool:
-    """Return whether a controller leaves its proxy running, as all after release 0.1.0 do. The option has two names."""
-    return any(word.startswith("--keep-") for word in record.command)
 
 
 def _ports(cluster: Cluster) -> tuple[int, int]:

@@ -16,7 +16,7 @@ from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.errors import WindlassError
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.lifecycle.ingress import end_controller, ingress_process, start_ingress, wait_for_ingress
+from windlass_cluster.lifecycle.ingress import ingress_process, start_ingress, wait_for_ingress
 from windlass_cluster.lifecycle.members import Member, members, start_agent, wait_alive
 from windlass_cluster.lifecycle.node_lease import ExtendAddresses, kept_ready
 from windlass_cluster.lifecycle.ready import wait_for_api
@@ -112,7 +112,7 @@ def _node_kept_ready(
 
 
 def _restart_controller(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    end_controller(data_dir, member, processes)
+    processes.end(ingress_process(member), GRACE_SECONDS)
     start_ingress(cluster, data_dir, member, processes)
     wait_for_ingress(cluster, data_dir, member, processes)
 

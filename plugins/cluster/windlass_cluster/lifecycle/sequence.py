@@ -177,7 +177,7 @@ def _sync_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
             remove_ingress(cluster, data_dir, member, processes)
             continue
         if changed:
-            stop_controller(data_dir, member, processes)
+            stop_controller(member, processes)
         start_ingress(cluster, data_dir, member, processes)
     if cluster.ingress:
         for member in found:
@@ -192,7 +192,7 @@ def stop_keeping_pods(
     stop_helper(processes)
     processes.stop("manager", GRACE_SECONDS)  # first, so that it does not react to the agents' absence
     for member in members(cluster, data_dir):
-        stop_controller(data_dir, member, processes)
+        stop_controller(member, processes)
         stop_agent(member, processes)
     stop_helper(processes)  # the manager or an agent may have started it again
     stop_apiserver(data_dir, processes)

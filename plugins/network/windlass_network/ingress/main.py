@@ -4,7 +4,6 @@ import asyncio
 import hashlib
 import json
 import os
-import shutil
 from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass, replace
@@ -142,9 +141,6 @@ async def clean_up(options: IngressOptions) -> None:
         except (ApiError, ConfigError, TimeoutError) as error:  # the Lease expires by itself
             log.warning("ingress_address_not_withdrawn", error=repr(error))
     await stop_nginx(options.prefix, options.prefix / WORKING_DIRECTORY, clock)
-    # The controller of release 0.1.0 exits if it finds a directory there.
-    for directory in (options.prefix / WORKING_DIRECTORY).glob("*/"):
-        await asyncio.to_thread(shutil.rmtree, directory)
     if options.open_firewall:
         await asyncio.to_thread(close_firewall, options.ports.name)
     (options.data_dir / STATE).unlink(missing_ok=True)

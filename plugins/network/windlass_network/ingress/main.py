@@ -55,7 +55,7 @@ class IngressOptions:
     nginx: str = "nginx"
     ipv6: bool = False
     as_user: str = ""
-    keep_nginx: bool = False
+    keep_proxy: bool = False
     open_firewall: bool = False
 
     @property
@@ -127,7 +127,7 @@ async def serve(options: IngressOptions) -> None:
         )
     finally:
         await transport.close()
-        if not options.keep_nginx:
+        if not options.keep_proxy:
             await clean_up(options)
     log.info("ingress_stopped")
 

@@ -32,10 +32,8 @@ DIRECTORY = click.Path(path_type=Path, file_okay=False)
 @click.option("--nginx", default="nginx", show_default=True, help="Name or path of the nginx executable.")
 @click.option("--as", "as_user", default="", help="User to impersonate in requests to the API server.")
 @click.option("--open-firewall", is_flag=True, help="Accept connections to both ports in iptables and firewalld.")
-@click.option(
-    "--keep-nginx", "--keep-proxy", is_flag=True, help="Leave nginx running at exit. The next controller adopts it."
-)
-@click.option("--cleanup", is_flag=True, help="Stop the nginx that --keep-nginx has left running, and exit.")
+@click.option("--keep-proxy", is_flag=True, help="Leave nginx running at exit. The next controller adopts it.")
+@click.option("--cleanup", is_flag=True, help="Stop the nginx that --keep-proxy has left running, and exit.")
 @click.option(
     "--log-level", default="info", show_default=True, type=click.Choice(["debug", "info", "warning", "error"])
 )

@@ -58,11 +58,9 @@ class RunOutput:
     def admit(self, request: AdmissionRequest) -> None:
         """Make the Job an owner of a new claim, and adapt a new pod to what has happened to its run."""
         obj = request.obj
-        if request.old or not obj or "metadata" not in obj:
+        if request.old or not obj or "metadata" not in obj or LABEL not in labels_of(obj):
             return
-        if LABEL not in labels_of(obj):
-            _reject_old_reader(request, obj)
-        elif request.kind == "Pod":
+        if request.kind == "Pod":
             self._admit_pod(request, obj)
         else:
             _add_owner(request, obj)
@@ -139,23 +137,6 @@ def _choose_claim(reader: ObjectReader, job: ObjView, pod: Obj, volume: Obj, ear
     placement.use_new_claim(volume, earlier, job["metadata"]["name"])
     if INDEX in annotations_of(pod):  # otherwise it is a Queue's model, which must still fit when the node returns
         placement.avoid_node(pod, node)
-
-
-def _reject_old_reader(request: AdmissionRequest, pod: Obj) -> None:
-    """Reject the pod with which version 0.4.0 fetches. It would take a launcher's whole volume for the output."""
-    owners = pod["metadata"].get("ownerReferences")
-    if not owners or not (pod["metadata"].get("name") or "").startswith("fetch-"):
-        return
-    job = request.reader.get(JOBS.qualified, request.namespace, owners[0].get("name", ""))
-    if not job or names.LAUNCHER not in annotations_of(job) or fallback.reason_of(job):
-        return
-    containers = (pod.get("spec") or {}).get("containers") or ()
-    mounts = [mount for container in containers for mount in container.get("volumeMounts") or ()]
-    is_reader = any(mount.get("mountPath", "").startswith(f"{names.CLAIMS_PATH}/") for mount in mounts)
-    if is_reader and all(mount.get("name") != names.PROGRAMS_VOLUME for mount in mounts):
-        raise ForbiddenError(
-            "a later version of Windlass has submitted this run; upgrade your `windlass` command first"
-        )
 
 
 def _add_owner(request: AdmissionRequest, claim: Obj) -> None:

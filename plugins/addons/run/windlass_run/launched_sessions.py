@@ -3,7 +3,7 @@
 import asyncio
 import signal
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -41,12 +41,6 @@ def session_of(scope: Scope, job: Obj, directory: Path | None, reporter: Report 
     return Session(scope, job, directory, reporter)
 
 
-def _common_failure(pods: Iterable[Obj]) -> str:
-    """Return why the launcher cannot work, if that is so in all pods. Else ''."""
-    reasons = [states.launcher_failure(pod) for pod in pods if not is_being_deleted(pod)]
-    return reasons[0] if reasons and all(reasons) else ""
-
-
 class LaunchedSession(Session):
     """Reads the streams from the run's volumes, not the logs, and fetches every change to the working directory."""
 
@@ -59,7 +53,6 @@ class LaunchedSession(Session):
         self._layout: Layout = layout
         self._record = record
         self._is_submitter = False
-        self._failed_check = ""
         own_directory = Path(Path(self._name).name).absolute()
         places = record.places
         # With another directory than the run's only output, all files go there instead of to the recorded places.
@@ -90,17 +83,9 @@ class LaunchedSession(Session):
             await cancel(client, self._job)  # a local program would get SIGPIPE
             await asyncio.Event().wait()
 
-        def must_submit_again() -> bool:
-            # An API server of version 0.4.0 does not annotate the pods, and would repeat a failed check for minutes.
-            pods = watcher.pods.values()
-            has_check = names.FALLBACK in annotations_of(self._job)
-            if cancels and has_check and not any(names.FALLBACK in annotations_of(pod) for pod in pods):
-                self._failed_check = _common_failure(pods)
-            return bool(self._failed_check)
-
         earlier = list(self._pods.values())
         try:
-            await first(self.relay.follow(client, watcher, earlier, must_submit_again), stop_at_closed_pipe())
+            await first(self.relay.follow(client, watcher, earlier), stop_at_closed_pipe())
         except* ForbiddenError:
             self._report("warning: you may not exec into the run's pods, so this is its log, and it gets no input")
             self.relay.prints = False
@@ -113,7 +98,8 @@ class LaunchedSession(Session):
 
     def launcher_failure(self) -> str:
         """Return why the launcher cannot work in the run's image, or ''. If so, no program has started."""
-        return self._failed_check or _common_failure(self._pods.values())
+        reasons = [states.launcher_failure(pod) for pod in self._pods.values() if not is_being_deleted(pod)]
+        return reasons[0] if reasons and all(reasons) else ""
 
     def _conclude(self, result: Result) -> int:
         pods = list(self._pods.values())

@@ -129,7 +129,7 @@ def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> l
         spec["initContainers"] = [_preparer(container, command_of("sh", "launcher", *settings, "--"), own_mounts)]
         job["metadata"]["annotations"][names.FALLBACK] = outputs[0] if outputs else ""
         _survive_failed_check(job["spec"])
-    if outputs:  # without it, version 0.4.0 would attach, fetch nothing, and exit with 0
+    if outputs:
         job["metadata"]["annotations"][names.OUTPUT] = "python" if language == "py" else "tar"
     template["metadata"]["annotations"] |= shared_claims(spec) | {names.DEFAULT_CONTAINER: names.CONTAINER}
     job["metadata"]["annotations"][names.LAUNCHER] = json.dumps(

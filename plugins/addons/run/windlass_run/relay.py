@@ -6,7 +6,7 @@ While a pod runs, it is polled through `exec`. Whatever is left when the run has
 
 import asyncio
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -95,10 +95,8 @@ class Relay:
                 printed.add(volume.index)
         return [pod for pod in pods if states.index_of(pod) not in printed and self.prints]
 
-    async def follow(
-        self, client: Client, watcher: Watcher, earlier: Sequence[Obj] = (), gives_up: Callable[[], bool] = bool
-    ) -> None:
-        """Relay until the run has finished or lost its launcher, or `gives_up` is true. Raises an ExceptionGroup.
+    async def follow(self, client: Client, watcher: Watcher, earlier: Sequence[Obj] = ()) -> None:
+        """Relay until the run has finished or lost its launcher. Raises an ExceptionGroup.
 
         `earlier` are the pods before this command.
         """
@@ -115,7 +113,7 @@ class Relay:
             catching_up = group.create_task(self._catch_up(client, earlier))
             watcher.on_pod = observe
             try:
-                await watcher.until(lambda: bool(fallback.reason_of(watcher.job)) or gives_up())
+                await watcher.until(lambda: bool(fallback.reason_of(watcher.job)))
             finally:
                 watcher.on_pod = None
                 for task in (catching_up, *self._tasks.values()):

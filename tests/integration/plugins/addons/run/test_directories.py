@@ -8,12 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.queues import Lab, queue
-from windlass import ForbiddenError
 from windlass.apis.resources import PODS
 from windlass_images.public import Program
-from windlass_run import capacity, fallback, manifests, names, placement, readers, retention, states
+from windlass_run import capacity, fallback, manifests, names, placement, retention, states
 from windlass_run.admission import RunOutput
-from windlass_run.launched_sessions import session_of
 from windlass_run.launching import Launch, Storage, layout_of, with_launcher
 from windlass_run.options import Options, Volume
 from windlass_run.preparation import Preparation
@@ -157,36 +155,6 @@ def test_the_cluster_takes_out_a_launcher_that_cannot_work(lab, pods, outputs):
     assert [one["mountPath"] for one in spec["containers"][0]["volumeMounts"] if one["name"] == names.VOLUME] == outputs
     job = lab.wait("r", bool)
     assert (layout_of(job), retention.is_unfetched(job), states.failure_of(job)) == (None, bool(outputs), {})
-
-
-def test_a_submitter_does_not_wait_for_a_fallback_that_0_4_0_lacks(lab):
-    options = Options(image="bare:1", node_selector={"no": "node"})
-    job = manifests.job("r", lab.namespace, Package("bare:1", ""), ["x"], options)
-    launch = Launch(places=[Place("/work", Path())], storage=Storage.POD, size="1Mi", checks_image=True)
-    job = lab.cluster.run(lambda client: submit(client, with_launcher([job], launch, options)))
-    lab.wait("r", lambda it: it["status"].get("active"))
-    name = lab.pods()[0]["metadata"]["name"]
-    unmarked = {"metadata": {"annotations": {names.FALLBACK: None}}}
-    lab.cluster.run(methodcaller("patch", PODS, name, unmarked, lab.namespace))
-    state = {"terminated": {"exitCode": 128, "reason": "StartError", "message": "/bin/sh: no such file"}}
-    check = {"name": names.PREPARER, "state": state, "image": "", "imageID": "", "ready": False, "restartCount": 0}
-    failed = {"status": {"initContainerStatuses": [check]}}
-    lab.cluster.run(methodcaller("patch", PODS, name, failed, lab.namespace, subresource="status"))
-    session = session_of(None, job, None)
-    lab.cluster.run(lambda client: session.follow(client, cancels=True))
-    assert (session.launcher_failure(), session.has_lost_launcher) == ("its image has no /bin/sh", False)
-
-
-def test_the_command_of_0_4_0_cannot_mistake_the_volume_for_the_output(lab):
-    job = start(lab, outputs=["/app/out"])
-    lab.wait("r", lambda it: it["status"].get("ready"))
-    assert job["metadata"]["annotations"][names.OUTPUT] == "python"  # or it would not even try
-    pod = readers._manifest(job, ["r-output"], ["sleep"])
-    lab.cluster.run(lambda client: client.create(PODS, pod))
-    pod["metadata"]["name"] += "-old"
-    del pod["spec"]["containers"][0]["volumeMounts"][0]
-    with pytest.raises(ForbiddenError, match="upgrade your `windlass` command"):
-        lab.cluster.run(lambda client: client.create(PODS, pod))
 
 
 @pytest.mark.parametrize(("given", "size"), [({}, "1Mi"), ({"output": "out"}, "1Gi"), ({"output_size": "5Gi"}, "5Gi")])

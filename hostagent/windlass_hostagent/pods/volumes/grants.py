@@ -6,7 +6,7 @@ pod, because an unreachable node may still be writing. Another node may take it 
 of service. NodeRestriction enforces the same rules.
 
 The file `grants/PV` records that this node's mount was made under a grant. If the API disagrees, the grant is lost, and
-that mount is never used again. A mount without the file is from a release that had no grants, and is never interrupted.
+that mount is never used again. A mount without the file was made without a grant, and is never interrupted.
 """
 
 import asyncio
@@ -18,15 +18,11 @@ from weakref import WeakValueDictionary
 from windlass import ConflictError, ForbiddenError, NotFoundError, Obj, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, is_ready
 from windlass.apis.resources import NODES, PERSISTENTVOLUMES
-from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO
 from windlass_kinds.rules.remote_volumes import holder_of, may_write
 
 GRANTS = "grants"
-EARLIER_SERVER = "and the node does not provision it"
-"""How API servers up to 0.4.0 deny the requests for grants. Volumes then work without grants, as in those releases."""
-log = get_logger(__name__)
 
 
 class NotGrantedError(VolumeDriverError):
@@ -78,22 +74,15 @@ class NodeGrants:
         """Take a grant. Raises NotGrantedError."""
         self.in_use.set()
         async with self._lock(name):
-            if await self._take(await self._client.get(PERSISTENTVOLUMES, name)):
-                await asyncio.to_thread(write_atomically, self._folder / name, "", sync=True)
-                self.recorded.add(name)
+            await self._take(await self._client.get(PERSISTENTVOLUMES, name))
+            await asyncio.to_thread(write_atomically, self._folder / name, "", sync=True)
+            self.recorded.add(name)
 
     async def is_lost(self, name: str) -> bool:
         """Return whether another node may have used a volume since this one took it. No cache is trusted."""
         async with self._lock(name):
-            if name not in self.recorded:
+            if name not in self.recorded or await self._granted(name):
                 return False
-            try:
-                if await self._granted(name):
-                    return False
-            except ForbiddenError as error:
-                if EARLIER_SERVER in str(error):
-                    return False
-                raise
             return not await self._recover(name)
 
     async def forget(self, name: str) -> None:
@@ -108,24 +97,19 @@ class NodeGrants:
         for volume in await self._granted(name):
             await self._write(volume, "")
 
-    async def _take(self, volume: Obj) -> bool:
-        """Write the grant. Return False if the API server has no grants."""
+    async def _take(self, volume: Obj) -> None:
         name = volume["metadata"]["name"]
         if holder_of(volume) == self._node_name():
-            return True
+            return
         writer = await find_writer(self._client, volume)
         if writer is not None:
             raise NotGrantedError(name, describe_writer(writer))
         try:
             await self._write(volume, self._node_name())
         except ConflictError:
-            return await self._take(await self._client.get(PERSISTENTVOLUMES, name))
+            await self._take(await self._client.get(PERSISTENTVOLUMES, name))
         except ForbiddenError as error:
-            if EARLIER_SERVER not in str(error):
-                raise NotGrantedError(name, str(error)) from error
-            log.warning("api_server_has_no_volume_grants", volume=name)
-            return False
-        return True
+            raise NotGrantedError(name, str(error)) from error
 
     async def _recover(self, name: str) -> bool:
         """Take a grant again that a restore or an edit has removed. Another node would have left the annotation."""

@@ -21,7 +21,6 @@ from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE
 
 NODE = {"metadata": {"name": "n1"}}
 SPEC = {"claimRef": {"namespace": "default", "name": "data"}, "csi": {"driver": NAME, "volumeHandle": "h"}}
-EARLIER = ForbiddenError("persistentvolumes pv: no pod on node n1 uses it, and the node does not provision it")
 
 
 def volume(annotations=None):
@@ -37,10 +36,11 @@ async def test_a_container_starts_only_with_a_confirmed_grant(box, pod):
     box.client.patch = AsyncMock()
     user = pod({"persistentVolumeClaim": {"claimName": "data"}})
     assert (await box.mount(user)).ready
-    box.client.list = AsyncMock(side_effect=[{"items": [volume()]}, EARLIER, OSError("no route"), {"items": []}])
+    box.client.list = AsyncMock(
+        side_effect=[{"items": [volume()]}, ForbiddenError("denied"), OSError("no route"), {"items": []}]
+    )
     await box.manager.confirm_grants(user)
-    await box.manager.confirm_grants(user)
-    for why in ("no route", "has lost it"):
+    for why in ("denied", "no route", "has lost it"):
         with pytest.raises(RuntimeDriverError, match=why):
             await box.manager.confirm_grants(user)
 
@@ -54,12 +54,11 @@ async def test_the_loser_of_a_race_waits(tmp_path):
     assert client.patch.call_args.args[2]["metadata"]["resourceVersion"] == "1"
 
 
-async def test_only_an_earlier_server_admits_a_mount_without_a_grant(tmp_path):
+async def test_a_denied_grant_admits_no_mount(tmp_path):
     client = AsyncMock()
     client.get.return_value = volume()
-    client.patch.side_effect = [EARLIER, ForbiddenError("denied by a policy")]
+    client.patch.side_effect = ForbiddenError("denied by a policy")
     grants = NodeGrants(client, tmp_path, lambda: NODE)
-    await grants.take("pv")
     with pytest.raises(NotGrantedError, match="policy"):
         await grants.take("pv")
     assert not grants.recorded

@@ -158,8 +158,6 @@ async def _send(client: Client, method: str, files: Files, params: Mapping[str, 
                 "Windlass; check [plugins] in its configuration, or the kubeconfig and its current context"
             ) from None
         raise error_of(response) from None
-    if params.get("prune") and "applySet" not in summary:
-        raise ManifestError("nothing was pruned, because the server is too old; upgrade it, or apply without pruning")
     return [_result(entry) for entry in entries]
 
 

@@ -1,4 +1,4 @@
-"""The file that stores which pod has which devices. Earlier releases read and write only `resources` and `pods`."""
+"""The file that stores which pod has which devices. A stored one may have only `resources` and `pods`."""
 
 import json
 from collections.abc import Collection, Mapping, Sequence
@@ -81,10 +81,6 @@ class Checkpoint:
 
 def _details(assignment: Assignment) -> dict[str, Any]:
     allocations = {name: asdict(allocation) for name, allocation in assignment.allocations.items()}
-    for allocation in allocations.values():
-        for mount in allocation["mounts"]:
-            if not mount["selinux_relabel"]:
-                del mount["selinux_relabel"]  # after a rollback, 0.4.0 would reject the key
     return {"driver": assignment.driver, "allocations": allocations, "share": assignment.share}
 
 

@@ -103,7 +103,7 @@ class InformerView:
         return [*self._services.keys, *((name, "") for _, name in self._namespaces.keys)]
 
     def has_namespace(self, namespace: str) -> bool:
-        """Return whether a namespace may exist. An API server of an earlier release does not let a node list them."""
+        """Return whether a namespace may exist. Until the informer has synced, any may."""
         return not self._namespaces.has_synced or self._namespaces.get("", namespace) is not None
 
     def namespace_labels(self, namespace: str) -> Mapping[str, str]:

@@ -147,7 +147,7 @@ async def until_replaced(
     A Node goes missing when the store is restored from an older backup, and is registered again here. The agent of a
     Node that was deleted is locked out of the API, so it cannot see its pods being deleted. It calls `remove_pods`.
     """
-    missing = revoked = 0
+    revoked = 0
     while True:
         await housekeeping(clock).sleep(CHECK_SECONDS)
         node = registered()
@@ -156,10 +156,8 @@ async def until_replaced(
         name = node["metadata"]["name"]
         try:
             current = await client.get(NODES, name)
-            missing = 0
         except NotFoundError:
-            missing += 1  # an API server of an older release revokes the certificate a moment after the deletion
-            current = await _register_again(client, node, clock) if missing > 1 else node
+            current = await _register_again(client, node, clock)
         except (ApiError, OSError) as error:
             if REVOKED in str(error):
                 revoked += 1

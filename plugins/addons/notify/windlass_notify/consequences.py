@@ -64,17 +64,13 @@ class Consequences:
 def _is_unusable_repository(problem: ObjView) -> bool:
     if problem["reason"] != "BackupRepositoryFailed":
         return False
-    if "details" not in problem:  # during an upgrade, an API server of release 0.4.0 may respond
-        return "cannot be used" in problem["cause"]
-    return bool(problem["details"].get("condition") == "Ready")
+    return bool(problem.get("details", {}).get("condition") == "Ready")
 
 
 def _is_due_to_pressure(problem: ObjView) -> bool:
     if problem["reason"] != "UntoleratedTaint":
         return False
-    if "details" not in problem:  # as above
-        return "-pressure" in problem["cause"]
-    return bool(problem["details"].get("nodePressure") == "true")
+    return bool(problem.get("details", {}).get("nodePressure") == "true")
 
 
 def _object_of(problem: ObjView) -> tuple[str, str, str]:

@@ -64,8 +64,6 @@ def missing_on(node: ObjView, required: Iterable[str]) -> list[str]:
     """Return the required features that a Node lacks, sorted."""
     status = node.get("status") or {}
     version = (status.get("nodeInfo") or {}).get("kubeletVersion") or ""
-    if _AGENT_WITHOUT_FEATURES.search(version):
-        return sorted(required)  # after a downgrade, the Node still has the newer agent's list
     implied = () if "windlass" in version else IMPLIED_BY_KUBELETS
     return sorted(set(required).difference(status.get("declaredFeatures") or (), implied))
 

@@ -93,7 +93,7 @@ def _read(connection: Connection, *, must_catch_up: bool) -> Rollout | None:
     try:
         return wire.rollout_of(connection.stored_rollout(OUTAGE_SECONDS if must_catch_up else 0.0))
     except RequestError as error:
-        if error.code in (403, 404) or not must_catch_up:  # an earlier release neither serves nor permits it
+        if error.code in (403, 404) or not must_catch_up:  # the plugin for rollouts may be blocked
             return None
         raise
 

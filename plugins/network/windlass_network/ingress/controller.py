@@ -99,7 +99,7 @@ class IngressController:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._recorder.run(), name="events")
             group.create_task(self._nginx.run(), name="nginx")
-            # Planning does not wait for the Nodes: an API server of an earlier release does not let it list them.
+            # Planning does not wait for the Nodes: a change of their pod ranges triggers it again.
             for informer in (*self._informers, self._nodes):
                 group.create_task(informer.run(), name=f"informer {informer.resource.plural}")
             for informer in self._informers:

@@ -11,7 +11,6 @@ from windlass_diagnosis.checks.images import explain
 from windlass_diagnosis.containers import Container
 from windlass_hostagent.node.status import resource_status
 from windlass_hostagent.pods.volumes.image_copies import ImageCopies
-from windlass_kinds.rules.declared_features import missing_on, required_for_scheduling
 
 
 @pytest.fixture
@@ -84,12 +83,6 @@ async def test_a_runtime_that_cannot_unpack_images_rejects_the_pod_unless_it_is_
     assert (await run(node))["status"]["reason"] == "PodFeatureUnsupported"
     node.context.runtime_name = "hollow"
     assert (await run(node, "simulated"))["status"]["phase"] == "Running"
-
-
-@pytest.mark.parametrize(("version", "missing"), [("0.5.0", []), ("0.4.0", ["ImageVolume"])])
-async def test_the_list_of_a_downgraded_node_does_not_count(node, version, missing):
-    status = {**resource_status(node.context), "nodeInfo": {"kubeletVersion": f"v1.34.0+windlass.{version}"}}
-    assert missing_on({"status": status}, required_for_scheduling((await run(node))["spec"])) == missing
 
 
 async def test_an_image_that_no_container_mounts_is_not_pulled(node):

@@ -29,7 +29,6 @@ from windlass_backups.names import MOVES
 from windlass_kinds.objects.volumes import is_remote, storage_class_of
 
 POD_START_SECONDS = 60.0
-NO_CLASS_CHANGE = "its StorageClass was not changed, because a control plane runs an earlier release. Upgrade it first"
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,12 +124,7 @@ async def _start(client: Client, request: Obj) -> Obj:
     for running in await running_moves(client, request["metadata"]["namespace"], request["spec"]):
         if running["spec"]["claimName"] == request["spec"]["claimName"]:
             return running
-    move = await client.create(MOVES, request)
-    # An API server of an earlier release drops the field, and would move the claim within its class.
-    if move["spec"].get("storageClassName") != request["spec"].get("storageClassName"):
-        await client.delete(MOVES, move["metadata"]["name"], move["metadata"]["namespace"])
-        raise WindlassError(NO_CLASS_CHANGE)
-    return move
+    return await client.create(MOVES, request)
 
 
 async def _place_of(client: Client, move: Obj, entry: Obj) -> str:
@@ -142,13 +136,11 @@ async def _place_of(client: Client, move: Obj, entry: Obj) -> str:
 
 
 async def _report_class(client: Client, request: Obj) -> None:
-    """Name the immutable fields that have changed. Raises WindlassError if an earlier manager has ignored the class."""
+    """Name the immutable fields that have changed."""
     wanted = request["spec"].get("storageClassName")
     if not wanted:
         return
     claim = await client.get(PERSISTENTVOLUMECLAIMS, request["spec"]["claimName"], request["metadata"]["namespace"])
-    if storage_class_of(claim) != wanted:
-        raise WindlassError(NO_CLASS_CHANGE)
     modes = ", ".join(claim["spec"]["accessModes"])
     click.echo(f"  it has the class {wanted} and the access mode {modes}; if its manifest names others, update that")
 

@@ -127,10 +127,7 @@ async def _progress(client: Client, namespace: str, names: set[str]) -> list[str
 
 
 def result_of(pod: Obj, seconds: float, ready_nodes: Collection[str] = ()) -> Inspection | None:
-    """Return what an inspecting pod has found after some time, or None if it is worth waiting. Pure.
-
-    A node of an earlier release pulls the image too, and then fails to run the command.
-    """
+    """Return what an inspecting pod has found after some time, or None if it is worth waiting. Pure."""
     node = pod["spec"].get("nodeName", "")
     status = pod.get("status") or {}
     container = next(iter(statuses_of(pod)), {})

@@ -26,11 +26,9 @@ from windlass_devices.allocation.waiting import ClaimWaiter, unmet_conditions
 from windlass_devices.allocation.writes import ClaimChangedError, ClaimWriter
 from windlass_devices.claims import references
 from windlass_devices.claims.references import MAX_CONSUMERS, POD_INDEX, allocation_of, consumers_of
-from windlass_kinds.objects.pods import extended_claim_name, ignores_extended_claims
+from windlass_kinds.objects.pods import extended_claim_name
 
 SEARCHING = "the search for the devices of the pod's resourceclaims continues in the background"
-OLD_AGENT = "node(s) had an agent that is too old for the extended resources of DeviceClasses"
-OLD_AGENT_INDEX = "names of nodes with old agents"
 RELEASE_RETRY_SECONDS = 10.0
 WRITE_ERRORS = (WindlassError, OSError, TimeoutError)
 log = get_logger(__name__)
@@ -42,10 +40,6 @@ class PodClaim(NamedTuple):
     entry_name: str
     obj: ObjView
     allocation: ObjView | None
-
-
-def _index_old_agent(node: ObjView) -> list[str]:
-    return [node["metadata"]["name"]] if ignores_extended_claims(node) else []
 
 
 def _delays_binding(allocation: ObjView | None) -> bool:
@@ -68,7 +62,6 @@ class Allocator:
         self._classes = handle.informers.informer(DEVICECLASSES)
         self._ledger = ledger_of(handle.client)
         self._inventory = Inventory(handle.informers, self._ledger)
-        self._inventory.nodes.add_index(OLD_AGENT_INDEX, _index_old_agent)
         self._scanner = Scanner(self._inventory, handle, self._spawn)
         self._writer = ClaimWriter(handle.client, self._claims)
         self._waiter = ClaimWaiter(self._claims, handle.clock)
@@ -233,9 +226,6 @@ class Allocator:
             if scan is not None:
                 rejected = rejections.from_scan(scan, pod, nodes, self._inventory.nodes)
                 found += [rejection._replace(rows=rejection.rows & rows) for rejection in rejected]
-            if resources:
-                is_old = nodes.name_in(self._inventory.nodes.index_values(OLD_AGENT_INDEX))
-                found.append(Rejection(OLD_AGENT, rows & is_old, unresolvable=True))
         return found
 
     def post_filter(self, pod: PodInfo) -> str:

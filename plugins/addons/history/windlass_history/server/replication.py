@@ -78,5 +78,5 @@ class Replication:
                 if any(Entry._make(entry).version == ERASED for entry in changes["entries"]):
                     await database.purge_journal()
         except (ApiError, TimeoutError) as error:
-            if getattr(error, "code", 0) != 404:  # otherwise it is an older server
+            if getattr(error, "code", 0) != 404:  # otherwise the plugin is blocked there
                 log.warning("history_not_copied", server=url, error=str(error) or "no response")

@@ -138,14 +138,12 @@ def wait_for_heartbeat(host: Host, process: str) -> None:
 
 
 def run_trial_pod(host: Host, node: str, address: str) -> None:
-    """Have an agent sync its trial pod. Raises RolloutError and SkippedError."""
+    """Have an agent sync its trial pod. Raises RolloutError."""
     with closing(Connection(host.cluster, host.data_dir)) as connection:
         status = connection.request(path_of(NODES, name=node), retry_seconds=OUTAGE_SECONDS)["status"]
     port = status["daemonEndpoints"]["kubeletEndpoint"]["Port"]
     server = f"https://[{address}]:{port}" if ":" in address else f"https://{address}:{port}"
     context = admin_context(host.data_dir, host.cluster.user)
     code, body = fetch(server, "/trial", context, method="POST", timeout=TRIAL_SECONDS)
-    if code in (403, 404):
-        raise SkippedError("the agent is from an earlier release")
     if code != 200:
         raise RolloutError(error_message(code, body))

@@ -250,12 +250,3 @@ def test_containers_reuse_the_devices_of_init_containers_but_not_of_sidecars():
         for item in planned.obj["spec"]["devices"]["requests"]
     ]
     assert users == [(1, ["sidecar"]), (2, ["init", "main"]), (1, ["main"])]
-
-
-async def test_an_agent_that_would_ignore_the_claim_gets_no_such_pod():
-    old = node("n")
-    old["status"]["nodeInfo"] = {"kubeletVersion": "v1.34.3+windlass.0.4.0"}
-    cluster = ClaimCluster(old, resource_slice("n", 1), device_class(extendedResourceName=GPU))
-    cluster.add(pod("p", containers=[container("main", 1)]))
-    async with cluster.running():
-        assert "an agent that is too old" in cluster.message("p")

@@ -334,12 +334,12 @@ def test_a_heartbeat_must_change_while_the_process_runs(host, monkeypatch):
         probes.wait_for_heartbeat(host, "manager")
 
 
-@pytest.mark.parametrize(("code", "error"), [(0, RolloutError), (500, RolloutError), (403, SkippedError)])
-def test_only_an_earlier_agent_may_lack_the_trial(host, monkeypatch, code, error):
+@pytest.mark.parametrize("code", [0, 403, 500])
+def test_a_failed_trial_is_an_error(host, monkeypatch, code):
     node = {"status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": 1}}}}
     connection = SimpleNamespace(request=lambda *_, **__: node, close=lambda: None)
     monkeypatch.setattr(probes, "Connection", lambda *_: connection)
     monkeypatch.setattr(probes, "admin_context", lambda *_: None)
     monkeypatch.setattr(probes, "fetch", lambda *_, **__: (code, b"the reason"))
-    with pytest.raises(error):
+    with pytest.raises(RolloutError, match="the reason"):
         probes.run_trial_pod(host, "node", "127.0.0.1")

@@ -1,7 +1,6 @@
 """Carry out one request: apply or delete its objects, then prune its ApplySet."""
 
 import asyncio
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 
@@ -24,8 +23,6 @@ from windlass_api.manifests.pruning import Pruner
 from windlass_api.manifests.results import Result, summarize
 from windlass_api.manifests.subrequests import Subrequests
 from windlass_kinds.rules.firewalls import NodeFirewalls
-
-_NAME_OF_PATHS = re.compile(r"(.*-)?[0-9a-f]{16}")
 
 
 class Submission:
@@ -77,11 +74,9 @@ class Submission:
 
     def _is_named(self, request: ApiRequest) -> bool:
         """Return whether the user chose the set's name."""
-        name = request.value("applySet")
         if request.value("named"):
             return bool(request.flag("named"))
-        # The commands of 0.3.0 and 0.4.0 do not send `named` with the names that they derive from paths and projects.
-        return bool(name) and not request.value("origin") and not _NAME_OF_PATHS.fullmatch(name)
+        return bool(request.value("applySet")) and not request.value("origin")
 
     async def run(self, sources: KindSources, firewalls: NodeFirewalls, deadline: float) -> tuple[int, Obj]:
         """Return the HTTP status and the body of the response."""

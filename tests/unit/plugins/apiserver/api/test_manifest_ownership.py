@@ -369,11 +369,11 @@ async def test_a_named_set_is_one_application(api):
     assert await submit(api, web("v4"), query=named) == {"v3": "pruned", "moved": "pruned", "data": "kept"}
 
 
-async def test_the_name_that_an_earlier_command_derives_from_paths_is_not_the_users(api):
+async def test_a_name_is_the_users_whatever_its_shape(api):
     query = "applySet=k8s-0123456789abcdef&prune=true"
     await submit(api, config_map("first"), query=query)
-    assert "too little in common" in await rejection(api, ANCHOR, query=query)
-    assert await submit(api, ANCHOR, query=f"{query}&named=true") == {"first": "pruned"}
+    assert "too little in common" in await rejection(api, ANCHOR, query=f"{query}&named=false")
+    assert await submit(api, ANCHOR, query=query) == {"first": "pruned"}
 
 
 async def test_the_applications_that_0_4_0_recorded_stay_apart(api):

@@ -6,11 +6,10 @@ Every label value comes from a closed set, so clients cannot increase the number
 import time
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Sequence
 from itertools import accumulate
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from marshmallow import Schema, fields
 from prometheus_client import CollectorRegistry, Metric, generate_latest
 from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
@@ -74,31 +73,15 @@ class Series:
         self.seconds += seconds
 
 
-class MetricsSchema(Schema):
-    """Settings of the API server's request metrics."""
-
-    lowercase_verbs = fields.Boolean(
-        load_default=False,
-        metadata={"description": "Label requests with the verbs of RBAC (`create`) instead of Kubernetes' (`POST`)."},
-    )
-
-
 class RequestMetrics(Collector):
     """Middleware that counts requests. Only `resources` (group, version, plural) and `subresources` appear as labels.
 
     Only the event loop counts, so plain numbers suffice. The library's own metrics take three locks per request.
     """
 
-    def __init__(
-        self,
-        resources: Container[tuple[str, str, str]],
-        subresources: Container[str] = (),
-        *,
-        lowercase_verbs: bool = False,
-    ) -> None:
+    def __init__(self, resources: Container[tuple[str, str, str]], subresources: Container[str] = ()) -> None:
         self._subresources = subresources
         self._resources = resources
-        self._lowercase_verbs = lowercase_verbs
         self.series: defaultdict[RequestLabels, Series] = defaultdict(Series)
         self._series_of = bounded_cache(KNOWN_PATHS)(self._find_series)
 
@@ -123,8 +106,6 @@ class RequestMetrics(Collector):
     def _verb_label(self, verb: str, subresource: str, *, is_apply: bool) -> str:
         if verb not in VERBS:
             return "other"
-        if self._lowercase_verbs:
-            return verb
         if subresource in CONNECTS:
             return "CONNECT"
         return "APPLY" if is_apply else VERBS[verb]
@@ -190,7 +171,7 @@ class Exposition:
 def _build_middleware(server: Server) -> RequestMetrics:
     resources = {kind.resource[:3] for kind in (*server.backend.scheme, *server.endpoints.kinds)}
     subresources = server.endpoints.subresource_names
-    middleware = RequestMetrics(resources, subresources, lowercase_verbs=server.config["lowercase_verbs"])
+    middleware = RequestMetrics(resources, subresources)
     server.metrics.register(middleware)
     return middleware
 
@@ -213,9 +194,3 @@ def register_routes() -> Sequence[DriverRegistration | ServerRegistration[Any]]:
         part("statusz", "windlass_api.request_metrics.status_pages:status_route", "/statusz"),
         part("flagz", "windlass_api.request_metrics.status_pages:flags_route", "/flagz"),
     ]
-
-
-@hookimpl
-def register_config_schema() -> Mapping[str, Any]:
-    """Register the section `windlass-api-metrics`."""
-    return {"section": "windlass-api-metrics", "schema": MetricsSchema}

@@ -8,6 +8,7 @@ import tomli_w
 REMOVED_SETTINGS = (
     ("hostagent", "verify_pull_credentials"),
     ("plugins", "config", "windlass-admission", "strict_validation"),
+    ("plugins", "config", "windlass-api-metrics", "lowercase_verbs"),
     ("plugins", "config", "windlass-devices-claims", "granular_status_authorization"),
 )
 

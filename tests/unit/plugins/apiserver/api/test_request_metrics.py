@@ -1,14 +1,12 @@
 """Requests are counted as Prometheus has counters and histograms."""
 
 from importlib.metadata import entry_points
-from types import SimpleNamespace
 
 import pytest
 from prometheus_client import REGISTRY, CollectorRegistry, Counter
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.support.server_parts import server_entry_points
-from windlass.api.http.paths import ParsedPath
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass_api.request_metrics.plugin import RequestLabels, RequestMetrics
 
@@ -79,13 +77,6 @@ async def test_verbs_have_the_values_that_kubernetes_gives_them(api):
         *((verb, "configmaps", "", "namespace", "200") for verb in ("LIST", "DELETE")),
         ("CONNECT", "pods", "exec", "resource", "401"),
     }
-
-
-async def test_the_verbs_of_release_0_1_can_be_kept():
-    metrics = RequestMetrics((), lowercase_verbs=True)
-    request = SimpleNamespace(context=SimpleNamespace(verb="create", started=0.0), parsed_path=ParsedPath("/x"))
-    await metrics.process_response(request, SimpleNamespace(status_code=201))
-    assert next(metrics.collect()).samples[0].labels["verb"] == "create"
 
 
 async def test_objects_and_the_default_registry_are_exported(api):

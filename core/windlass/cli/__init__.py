@@ -15,5 +15,5 @@ The entry point handles three things for every command, so that none can forget 
 
 A command that is a client of the API finds its cluster through `connection.py`, and takes its options, object names and
 output formats from `toolkit/`. `local/` instead manages the data directory and the processes of this machine. Scripts
-parse the output and test the exit codes, so both must stay compatible with earlier releases.
+parse the output and test the exit codes, so what the last release's manual shows of them must keep working.
 """

@@ -100,7 +100,6 @@ nav:
       - reference/api.md
       - reference/plugin_hooks.md
       - reference/plugin_types.md
-      - reference/supporting_names.md
       - reference/backups.md
       - reference/earlier_releases.md
       - reference/compatibility.md

@@ -1,4 +1,4 @@
 """The image formats and the registry client. A library without a plugin, shared by the agent and by plugins.
 
-`content`, `platforms` and `pulls` are public. The other modules are private.
+`platforms` and `pulls` are public, and bundled add-ons also import `content`. The other modules are private.
 """

@@ -24,6 +24,8 @@ AGENT = packages_in("hostagent")
 ABOVE_AGENT = packages_in("plugins/*")
 PLUGINS = [*AGENT, *ABOVE_AGENT]
 ADD_ONS = packages_in("plugins/addons/*")
+EXTENSIONS = [name for name in ADD_ONS if (ROOT / "tests/extensions" / name).exists()]
+"""The add-ons that are installed separately, and so may run with a later release of Windlass."""
 PACKAGES = [*CORE, *PLUGINS, *ADD_ONS]
 
 
@@ -31,7 +33,7 @@ def read_contracts():
     """Return the contracts, with the entries of each group in place of its name."""
     document = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
     groups = document["groups"] | {"plugins": PLUGINS, "add-ons": ADD_ONS, "add-on-layer": [" : ".join(ADD_ONS)]}
-    groups |= {"agent": AGENT, "above-agent": ABOVE_AGENT}
+    groups |= {"agent": AGENT, "above-agent": ABOVE_AGENT, "extensions": EXTENSIONS}
     return [{key: _expand(value, groups) for key, value in contract.items()} for contract in document["contracts"]]
 
 

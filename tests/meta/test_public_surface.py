@@ -10,12 +10,15 @@ from pathlib import Path
 import pytest
 
 from tests.meta import public_surface
-from tests.meta.import_contracts import read_contracts
+from tests.meta.import_contracts import PACKAGES, read_contracts
+from tests.meta.reference import public_types, usage
 from windlass.plugin.introspection import methods_of
 from windlass.plugin.isolation.contracts import KINDS
 from windlass.plugin.loading.contract import COMPLETE_DRIVERS
 
 ROOT = Path(__file__).parents[2]
+DESCRIBED_IN_GUIDES = {"windlass_dns", "windlass_notify", "windlass_pools", "windlass_run"}
+"""The reference has no entries for the names of these add-ons."""
 RECORDED = json.loads(public_surface.RECORD.read_text())
 
 
@@ -71,13 +74,13 @@ def test_nothing_recorded_is_lost():
     assert [line for line, keys in announced.items() if not keys] == [], "removed.txt lists what has not changed"
 
 
-def test_a_release_records_every_name_that_its_manual_lists():
-    listed = public_surface.documented_names(ROOT)
-    in_a_heading = ("windlass", "Store")
-    in_a_table = ("windlass.plugin.interfaces.per_node", "PerNodeFilter")
-    in_a_list = ("windlass.testing.conformance.provisioner", "PERSISTENT_VOLUME")
-    assert {in_a_heading, in_a_table, in_a_list} <= listed
-    assert [name for name in listed if not dict(public_surface.describe(*name))] == []
+def test_a_release_records_the_plugin_api_and_nothing_else():
+    names = public_types.public_names()
+    assert {("windlass", "Store"), ("windlass.apis.resources", "ROLES"), ("windlass.typed", "Pod")} <= names
+    assert ("windlass.plugin.hostfs.trees", "remove") in names  # a guide calls it as an attribute
+    assert ("windlass.client", "split_key") in names  # an extension imports it
+    assert ("windlass.plugin.hostfs.trees", "BLOCK") not in names
+    assert [name for name in names if not dict(public_surface.describe(*name))] == []
 
 
 @pytest.mark.parametrize("hook", sorted(COMPLETE_DRIVERS))
@@ -90,15 +93,12 @@ def test_released_drivers_need_no_new_method_or_parameter(hook):
 
 
 def public_modules():
-    contracts = read_contracts()
-    (allowed,) = (one["allowed_imports"] for one in contracts if "public modules" in one["name"])
-    for_all = (one.removeprefix("** -> ") for one in allowed if one.startswith("** -> "))
-    return {one.removesuffix(".*") for one in for_all} | {
+    (allowed,) = (one["allowed_imports"] for one in read_contracts() if one["name"].startswith("the extensions"))
+    return {one.removeprefix("** -> ").removesuffix(".*") for one in allowed} | {
         "windlass.testing",
         "windlass_dashboard",
         "windlass_diagnosis",
         "windlass_dns",
-        "windlass_images.public",
         "windlass_pools",
     }
 
@@ -109,17 +109,16 @@ def test_the_documented_public_modules_are_those_that_the_linter_allows():
     assert set(re.findall(r"`([\w.]+)`", first_column)) == public_modules()
 
 
-def test_docs_templates_and_examples_import_only_existing_public_names():
-    packages = tuple(f"{one}." for one in public_modules() - {"windlass"})
-    for module, name in sorted(public_surface.shown_imports(ROOT)):
-        assert module == "windlass" or f"{module}.{name}.".startswith(packages), f"{module} is not public"
-        assert dict(public_surface.describe(module, name)), f"{module} has no {name}"
+def test_guides_templates_examples_and_extensions_import_only_the_plugin_api():
+    bundled = set(PACKAGES) - DESCRIBED_IN_GUIDES
+    used = {(module, name) for module, name in usage.examples() if module.partition(".")[0] in bundled}
+    assert sorted(used - public_types.public_names()) == []
 
 
 def test_type_checkers_accept_the_public_modules():
     """They ignore a package without `py.typed`, and `mypy --strict` takes an imported name only from `__all__`."""
-    for module in {module for module, _ in public_surface.importable_names()}:
+    for module in {module for module, _ in public_types.public_names()}:
         package = module.partition(".")[0]
         assert files(package).joinpath("py.typed").is_file(), package
-        if module.startswith(public_surface.REEXPORTING):
+        if module.startswith(public_types.REEXPORTING):
             assert import_module(module).__all__, module

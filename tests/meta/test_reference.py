@@ -8,8 +8,7 @@ from itertools import pairwise
 
 import pytest
 
-from tests.meta import public_surface
-from tests.meta.reference import pages
+from tests.meta.reference import pages, public_types
 from tests.meta.reference.public_types import ROOT
 
 KEY = r"[\w.-]*windlass\.dev/[\w-]*"
@@ -19,15 +18,6 @@ KEY = r"[\w.-]*windlass\.dev/[\w-]*"
 def test_generated_page_is_up_to_date(name):
     is_current = (pages.DOCS / name).read_text(encoding="utf-8") == pages.current(name)
     assert is_current, f"docs/{name} is stale: run `make docs` and commit the result"
-
-
-def test_every_public_name_is_in_the_reference():
-    texts = (
-        (pages.DOCS / name).read_text(encoding="utf-8")
-        for name in ("reference/plugin_types.md", "reference/supporting_names.md")
-    )
-    words = set(re.findall(r"\w+", " ".join(texts)))
-    assert {(module, name) for module, name in public_surface.importable_names() if name not in words} == set()
 
 
 def annotations_of(cls):
@@ -49,8 +39,8 @@ def types_named_by(classes, public):
 def test_the_types_that_a_protocol_names_are_described_with_their_fields():
     """This inspects the objects, where the generator reads the source."""
     text = (pages.DOCS / "reference/plugin_types.md").read_text(encoding="utf-8")
-    modules = {module for module, _ in public_surface.importable_names()}
-    exported = (getattr(import_module(module), name) for module, name in public_surface.importable_names())
+    modules = {"windlass", *public_types.modules()}
+    exported = (getattr(import_module(module), name) for module in modules for name in public_types.exported(module))
     values = set(filter(isclass, exported))
     server_types = vars(import_module("windlass.plugin.apiserver")).values()
     wanted = {cls for cls in server_types if isclass(cls) and cls.__module__ == "windlass.plugin.apiserver"}

@@ -1,4 +1,4 @@
-"""Edit a file of `windlass backup` before `windlass restore` reads it. Public. The calls block.
+"""Edit a file of `windlass backup` before `windlass restore` reads it. The calls block.
 
 `decrypt` returns the plain backup, and the files of the data directory by name. Of these, `OPTIONS_FILE` has the
 options of `up` as JSON, `CONFIG_FILE` the configuration, and `INHERITED_FILE` the sections that a joined machine has

@@ -15,6 +15,6 @@ depends on other rows. Two words say which pods can share results:
 Policies that count other pods, such as `interpod_affinity.py`, read *tallies*: sums that the framework keeps current,
 so that a decision does not get slower with the number of pods.
 
-Only a process that schedules may load NumPy, so `plugin.py` imports the policies on demand. `offline.py` is the public
-way to run the scheduler without a cluster.
+Only a process that schedules may load NumPy, so `plugin.py` imports the policies on demand. With `offline.py`,
+an add-on runs the scheduler without a cluster.
 """

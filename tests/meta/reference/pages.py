@@ -21,7 +21,6 @@ PAGES = {
     "manifests/networks.md": degradations.render,
     "reference/plugin_hooks.md": hooks.render,
     "reference/plugin_types.md": public_types.render,
-    "reference/supporting_names.md": public_types.render_supporting,
 }
 BEGIN, END = "<!-- Generated from the code by `make docs`. Do not edit. -->", "<!-- End of the generated part. -->"
 

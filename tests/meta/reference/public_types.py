@@ -1,4 +1,8 @@
-"""The reference of public names. Signatures are copied from the source, so they are the same on every Python."""
+"""The plugin API: which names belong to it, and their reference.
+
+A name of a public module belongs to it if a guide, hook, template, example or extension uses it, or if it is a
+Protocol. So do the types in the signatures of such a name. Signatures are copied from the source.
+"""
 
 import ast
 import re
@@ -8,21 +12,28 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
-from tests.meta.public_surface import INTERNAL, PLUGIN_MODULES, REEXPORTING
 from tests.meta.reference import usage
 from tests.meta.reference.markdown import anchor, code, prose, table
 from windlass.plugin.introspection import SPECS
+from windlass.typed import built_in
 
 ROOT = usage.ROOT
-PACKAGES = {"windlass", "windlass_kinds", *(module.partition(".")[0] for module in PLUGIN_MODULES)}
 MODULES = (
-    "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects windlass_kinds.objects.* errors clock "
-    "logs aio tls caches commands documents operators typed plugin.apiserver plugin.formats plugin.reports plugin.traces "
-    "plugin.node_workers plugin.contexts "
-    "plugin.hostfs.* windlass_hostlib.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
-    "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"
+    "plugin.interfaces.* client client.manifests client.rollout kinds objects objects.schedules "
+    "windlass_kinds.objects.* errors clock backoff logs aio tls commands documents operators typed "
+    "plugin.apiserver plugin.formats plugin.traces "
+    "plugin.node_workers plugin.contexts plugin.hostfs.* windlass_hostlib.hostnet.* "
+    "testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
+    "testing.proxy testing.policy testing.netns testing.dockerd testing.replay "
+    "windlass_dashboard windlass_diagnosis windlass_oci.platforms windlass_oci.pulls windlass_hostlib.workers "
+    "windlass_runtime.executor windlass_cluster.join_tokens windlass_cli.draining"
 )
-DESCRIBED_WHOLE = ("windlass.plugin.apiserver",)
+REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
+RESOURCES = "windlass.apis.resources"
+"""It has a constant for each built-in resource, so the page only lists them."""
+TYPED_NAMES = ("ObjectList", "ObjectT", "ReadOnly")
+"""The docstring of `windlass.typed` describes these, and its generated names."""
+DESCRIBED_WHOLE = ("windlass", "windlass.kinds", "windlass.plugin.apiserver")
 SHOWN_BASES = {"windlass.kinds": ("windlass.apimachinery.schema", "ApiField")}
 """Base classes that are not public themselves, but whose arguments the public classes accept."""
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
@@ -36,14 +47,16 @@ def location(module):
     return Path(find_spec(package).origin).parent.joinpath(*inner)
 
 
+@cache
 def modules():
+    found = []
     for pattern in (one if one.startswith("windlass") else f"windlass.{one}" for one in MODULES.split()):
         if pattern.endswith("*"):
             files = location(pattern[:-2]).glob("[!_]*.py")
-            yield from sorted(pattern[:-1] + path.stem for path in files)
+            found += sorted(pattern[:-1] + path.stem for path in files)
         else:
-            yield pattern
-    yield from PLUGIN_MODULES
+            found.append(pattern)
+    return found
 
 
 @cache
@@ -82,10 +95,6 @@ def imports(module):
 
 
 def exported(module):
-    return [name for name in _exported(module) if (module, name) not in INTERNAL]
-
-
-def _exported(module):
     own = definitions(parse(module)[0])
     if module.startswith(REEXPORTING) and list(own) == ["__all__"]:
         return list(imports(module))  # in this order, related names stay together
@@ -148,7 +157,7 @@ def title(module, name):
 @cache
 def homes():
     """Return the (module, name) under which each definition is listed: its own module if that is public."""
-    public, found = list(modules()), {}
+    public, found = modules(), {}
     for module in (*public, "windlass"):
         for name in exported(module):
             source, original = origin(module, name)
@@ -166,11 +175,11 @@ def classes():
 
 @cache
 def api():
-    """Return (where, excerpt) for each definition that a guide, a hook, an example or a template uses."""
+    """Return (where, excerpt) for each definition that a guide, hook, template, example or extension uses."""
     hooks = {classes().get(name) for spec in SPECS.values() for name in re.findall(r"`(\w+)`", spec.__doc__)}
     uses = defaultdict(list)
     for (module, name), found in usage.examples().items():
-        if module.partition(".")[0] in PACKAGES:
+        if module in ("windlass", *modules()):
             uses[origin(module, name)] += found
     for key, home in homes().items():
         if guide := usage.linked_anchors().get(anchor(title(*home))):
@@ -217,7 +226,8 @@ def described():
 
     Those are the used ones, every Protocol, and every public type in their signatures or in the fields of such a type.
     """
-    pending = [key for key, (module, _) in homes().items() if is_protocol(key) or module in DESCRIBED_WHOLE]
+    pending = [origin(module, name) for module in DESCRIBED_WHOLE for name in exported(module)]
+    pending += filter(is_protocol, homes())
     found = dict.fromkeys(pending, ("", "")) | api()
     pending = list(found)
     for key in pending:  # it grows
@@ -228,11 +238,21 @@ def described():
     return {key: found[key] for key in homes() if key in found}
 
 
+def public_names():
+    """Return each (module, name) by which a part of the plugin API can be imported."""
+    names = {(module, name) for module in ("windlass", *modules()) for name in exported(module)}
+    found = {name for name in names if origin(*name) in described()}
+    found.update((RESOURCES, name) for name in exported(RESOURCES))
+    found.update(("windlass.typed", name) for name in (*TYPED_NAMES, *built_in.__all__))
+    return found
+
+
 def definition(source, original):
     return definitions(parse(source)[0])[original]
 
 
-def describe_name(key):
+def describe_name(key, shown):
+    """`shown` collects the excerpts that the page has, so that none is repeated."""
     (source, original), (module, name) = key, homes()[key]
     node, text = definition(source, original)
     yield f"### {title(module, name)}"
@@ -243,7 +263,8 @@ def describe_name(key):
     else:
         yield from (code(declaration(source, node).replace(original, name, 1), "python"), prose(text))
     where, excerpt = described()[key]
-    if excerpt:
+    if excerpt and excerpt not in shown and not where.startswith("["):  # a guide's code is a click away
+        shown.add(excerpt)
         yield from (f"Example, from {where}:", code(excerpt, "python"))
     elif where:
         yield f"Used in {where}."
@@ -258,6 +279,7 @@ def by_module(keys):
 
 def render():
     """Describe the plugin API in full."""
+    shown = set()
     for module, keys in by_module(described()):
         yield from (f"## `{module}`", prose(ast.get_docstring(parse(module)[0])))
         if module in SHOWN_BASES:
@@ -266,7 +288,9 @@ def render():
             yield "This class is not public, but its subclasses below accept its keyword arguments."
             yield from describe_class(source, definition(source, name)[0])
         for key in keys:
-            yield from describe_name(key)
+            yield from describe_name(key, shown)
+    yield from (f"## `{RESOURCES}`", prose(ast.get_docstring(parse(RESOURCES)[0])))
+    yield textwrap.fill(", ".join(f"`{name}`" for name in sorted(exported(RESOURCES))), 120)
     yield from render_unexported()
 
 
@@ -283,13 +307,3 @@ def render_unexported():
             yield from describe_class(source, node)
         else:
             yield from (code(declaration(source, node), "python"), prose(text))
-
-
-def render_supporting():
-    """List the other public names, each with the first sentence of its docstring."""
-    for module, keys in by_module([key for key in homes() if key not in described()]):
-        texts = {f"`{homes()[key][1]}`": definition(*key)[1] for key in keys}
-        rows = [(name, re.split(r"(?<=\.)\s", text)[0]) for name, text in texts.items() if text]
-        yield f"## `{module}`"
-        yield table(("Name", "Purpose"), rows) if rows else ""
-        yield textwrap.fill(", ".join(name for name, text in texts.items() if not text), 120)

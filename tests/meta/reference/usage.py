@@ -1,4 +1,4 @@
-"""Find which public names the guides, examples and templates use, and a short example of each."""
+"""Find which public names the guides, templates, examples and extensions use, and a short example of each."""
 
 import ast
 import re
@@ -8,10 +8,14 @@ from functools import cache
 from pathlib import Path
 from string import Template
 
+from tests.meta.import_contracts import EXTENSIONS
+
 ROOT = Path(__file__).parents[3]
-GENERATED = ("plugin_types.md", "supporting_names.md", "plugin_hooks.md")
+GENERATED = ("plugin_types.md", "plugin_hooks.md")
 BLOCK = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 TEMPLATE_WORDS = {"name": "mine", "package": "windlass_mine", "class": "Mine"}
+MODULE_PACKAGES = ("windlass.plugin.hostfs", "windlass_hostlib.hostnet")
+"""Code imports whole modules from these, as in `from windlass.plugin.hostfs import trees`."""
 MAX_EXAMPLE_LINES = 12
 MISTAKE = "# wrong:"
 """Marks a block of a guide that shows a mistake, and so is no example."""
@@ -34,7 +38,7 @@ def sources():
     for path in sorted(ROOT.glob("core/windlass/cli/templates/*/*.py.tmpl")):
         source = Template(path.read_text()).safe_substitute(TEMPLATE_WORDS)
         yield f"`windlass plugins new --type {path.parent.name}`", source
-    for path in (*sorted(ROOT.glob("examples/plugins/**/*.py")), *sorted(ROOT.glob("examples/framework/**/*.py"))):
+    for path in sorted(ROOT.glob("examples/**/*.py"), key=lambda path: ("plugins" not in path.parts, path)):
         if "build" not in path.parts:
             yield f"`{path.relative_to(ROOT)}`", path.read_text()
 
@@ -42,11 +46,15 @@ def sources():
 def _imported(tree):
     """Return (module, name) by the expression that refers to it."""
     found = {}
+    modules = {"windlass": "windlass"}
     for node in ast.walk(tree):
-        if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("windlass"):
+        if isinstance(node, ast.ImportFrom) and node.module in MODULE_PACKAGES:
+            modules |= {alias.asname or alias.name: f"{node.module}.{alias.name}" for alias in node.names}
+        elif isinstance(node, ast.ImportFrom) and (node.module or "").startswith("windlass"):
             found |= {alias.asname or alias.name: (node.module, alias.name) for alias in node.names}
-        elif isinstance(node, ast.Attribute) and getattr(node.value, "id", "") == "windlass":
-            found[f"windlass.{node.attr}"] = ("windlass", node.attr)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Attribute) and getattr(node.value, "id", "") in modules:
+            found[ast.unparse(node)] = (modules[node.value.id], node.attr)
     return found
 
 
@@ -63,13 +71,18 @@ def _excerpts(tree, source):
 
 @cache
 def examples():
-    """Return (where, excerpt) for each use of a (module, name). The excerpt is '' if every statement is too long."""
+    """Return (where, excerpt) for each use of a (module, name). The excerpt is '' if none is short and simple."""
     found = defaultdict(list)
     for where, source in sources():
         tree = ast.parse(source)
         excerpts = list(_excerpts(tree, source))
         for expression, name in _imported(tree).items():
-            found[name].append((where, next((text for used, text in excerpts if expression in used), "")))
+            excerpt = next((text for used, text in excerpts if expression in used), "")
+            found[name].append((where, excerpt))
+    for extension in EXTENSIONS:
+        for path in sorted(ROOT.glob(f"plugins/addons/*/{extension}/**/*.py")):
+            for name in _imported(ast.parse(path.read_text())).values():
+                found[name].append((f"the extension `{extension}`", ""))
     return dict(found)
 
 

@@ -1,4 +1,4 @@
-"""The CEL selectors of `resource.k8s.io`. `DeviceSelector` and `SelectorError` are public."""
+"""The CEL selectors of `resource.k8s.io`. Add-ons use `DeviceSelector` and `SelectorError`."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any

@@ -1,4 +1,4 @@
-"""The public rules of particular kinds, which the API server and plugins must apply in the same way.
+"""The rules of particular kinds, which the API server and plugins must apply in the same way.
 
-Everything that these modules import is public. `windlass.objects` has the helpers for objects of any kind.
+Add-ons import them from these modules. `windlass.objects` has the helpers for objects of any kind.
 """

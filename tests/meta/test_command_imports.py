@@ -17,26 +17,26 @@ import pytest
 
 # The command line: the budget, and what it may import beyond `LIBRARIES` or despite `COSTLY`.
 COMMANDS = {
-    "get pods": (79, ""),
-    "get pod/web -o yaml": (84, "yaml"),
-    "logs web": (97, ""),
-    "logs deployment/web": (101, "tempfile"),
-    "logs -f done": (100, "asyncio concurrent.futures logging subprocess"),
-    "exec web -- true": (92, ""),
-    "apply -f pod.json": (78, ""),
-    "apply -f pod.json --wait": (89, ""),
-    "diff -f pod.json": (92, "yaml"),
-    "create secret generic db --from-literal=a=b": (90, ""),
-    "delete pod web --no-wait": (96, ""),
-    "delete -f pod.json": (96, ""),
-    "describe deployment/web": (92, ""),
-    "rollout history deployment/web": (106, ""),
-    "rollout restart deployment/web": (106, ""),
-    "rollout status deployment/web": (106, ""),
-    "scale deployment/web --replicas 1": (86, ""),
-    "top pods": (87, ""),
+    "get pods": (84, ""),
+    "get pod/web -o yaml": (89, ""),
+    "logs web": (98, ""),
+    "logs deployment/web": (102, "tempfile"),
+    "logs -f done": (101, "asyncio concurrent.futures logging subprocess"),
+    "exec web -- true": (93, "h11 wsproto"),
+    "apply -f pod.json": (79, ""),
+    "apply -f pod.json --wait": (90, ""),
+    "diff -f pod.json": (93, ""),
+    "create secret generic db --from-literal=a=b": (91, ""),
+    "delete pod web --no-wait": (97, ""),
+    "delete -f pod.json": (97, ""),
+    "describe deployment/web": (97, ""),
+    "rollout history deployment/web": (107, ""),
+    "rollout restart deployment/web": (107, ""),
+    "rollout status deployment/web": (107, ""),
+    "scale deployment/web --replicas 1": (87, ""),
+    "top pods": (92, ""),
 }
-LIBRARIES = {"click", "orjson"}
+LIBRARIES = {"click", "httptools", "orjson", "yaml"}
 COSTLY = "asyncio concurrent.futures ctypes email http.client importlib.metadata logging subprocess tempfile tomllib"
 """Parts of the standard library."""
 PROGRAM = """\
@@ -93,7 +93,7 @@ EXEC_FRAMES = b'\x82\x15\x03{"status":"Success"}' + b"\x88\x02\x03\xe8"
 class CannedServer(BaseHTTPRequestHandler):
     def respond(self):
         if "Upgrade" in self.headers:
-            self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n\r\n" + EXEC_FRAMES)
+            self.wfile.write(b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n" + EXEC_FRAMES)
             return
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         empty = {

@@ -15,9 +15,8 @@ from windlass.apimachinery import durations
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.options import FILE
-from windlass.client.access.failures import lost
 from windlass.client.access.waiting import complete
-from windlass.client.messages import HttpRequest, HttpResponse, Transport, error_of
+from windlass.client.messages import HttpRequest, Transport, error_of
 from windlass.errors import ConfigError, UnavailableError
 
 if TYPE_CHECKING:
@@ -50,28 +49,12 @@ class Connection:
         return _run_in_loop(work, lambda: self.kubeconfig.light_transport(LoopWaiter()))
 
     def run_without_loop(self, work: Callable[[Client], Awaitable[T]]) -> T:
-        """Like `run_blocking`, but does not import asyncio either. `work` may await only the client."""
-        from windlass.client.client import Client  # noqa: PLC0415 - `get` needs none
+        """Like `run_light`, but does not import asyncio either. `work` may await only the client."""
+        from windlass.client.client import Client  # noqa: PLC0415 - `--help` needs none
 
         if self.kubeconfig.options.proxy_url:
             return self.run(work)
         return complete(work(Client(self.kubeconfig.reader)))
-
-    def run_blocking(self, work: Callable[[Client], Awaitable[T]]) -> T:
-        """Like `run`, but starts faster, because it does not import aiohttp. Each request blocks all of `work`."""
-        import asyncio  # noqa: PLC0415 - `get` needs no event loop
-
-        from windlass.client.client import Client  # noqa: PLC0415
-
-        if self.kubeconfig.options.proxy_url:
-            return self.run(work)
-
-        def run_in_new_loop() -> T:
-            # `asyncio.run` would turn Ctrl-C into a cancellation, which a blocked request does not notice.
-            with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
-                return runner.get_loop().run_until_complete(work(Client(self.kubeconfig.reader)))
-
-        return _outside_event_loop(run_in_new_loop)
 
     def get(
         self,
@@ -81,13 +64,11 @@ class Connection:
         *,
         timeout_seconds: float = 60,
     ) -> Obj:
-        """Return the JSON at a quoted path. Blocks, and starts much faster than `run`. Raises ApiError."""
+        """Return the JSON at a quoted path, through `run_without_loop`. Raises ApiError."""
         sent = {"Accept": "application/json", "User-Agent": "windlass", **(headers or {})}
-        request = HttpRequest("GET", path, [item for item in (params or {}).items() if item[1]], sent)
-        if self.kubeconfig.options.proxy_url:
-            response = self._get_through_proxy(request, timeout_seconds)
-        else:
-            response = complete(self.kubeconfig.reader.request(request, timeout_seconds))
+        query = [item for item in (params or {}).items() if item[1]]
+        request = HttpRequest("GET", path, query, sent, timeout_seconds=timeout_seconds)
+        response = self.run_without_loop(lambda client: client.transport.request(request))
         if response.status >= 300:
             raise error_of(response)
         try:
@@ -97,20 +78,10 @@ class Connection:
                 f"{self.kubeconfig.server}{path} did not return JSON; is it an API server?"
             ) from None
 
-    def _get_through_proxy(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
-        import asyncio  # noqa: PLC0415 - as in `run_blocking`
-
-        async def send(client: Client) -> HttpResponse:
-            try:
-                return await asyncio.wait_for(client.transport.request(request), timeout_seconds)
-            except TimeoutError as error:
-                raise lost(error) from error
-
-        return self.run(send)
-
 
 def _run_in_loop[T](work: Callable[[Client], Awaitable[T]], create_transport: Callable[[], Transport]) -> T:
-    import asyncio  # noqa: PLC0415 - `get` needs no event loop
+    import asyncio  # noqa: PLC0415 - most commands need no event loop
+    from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415
 
     from windlass.client.client import Client  # noqa: PLC0415
 
@@ -121,17 +92,10 @@ def _run_in_loop[T](work: Callable[[Client], Awaitable[T]], create_transport: Ca
         finally:
             await client.close()
 
-    return _outside_event_loop(lambda: asyncio.run(with_client()))
-
-
-def _outside_event_loop[T](function: Callable[[], T]) -> T:
-    """Call a function that starts an event loop. Loops cannot be nested, so inside one this takes a thread."""
     if not _is_in_event_loop():
-        return function()
-    from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415 - `get` needs none
-
-    with ThreadPoolExecutor(1) as thread:
-        return thread.submit(function).result()
+        return asyncio.run(with_client())
+    with ThreadPoolExecutor(1) as thread:  # loops cannot be nested
+        return thread.submit(asyncio.run, with_client()).result()
 
 
 def _is_in_event_loop() -> bool:

@@ -8,7 +8,6 @@ import orjson
 
 from windlass.apimachinery.channels import CLOSE, ERROR, STDERR, STDOUT, V4, V5
 from windlass.apimachinery.types import Obj
-from windlass.client.access import websocket
 from windlass.client.client import Client
 from windlass.client.messages import HttpRequest
 from windlass.errors import ApiError
@@ -16,8 +15,13 @@ from windlass.errors import ApiError
 if TYPE_CHECKING:
     from aiohttp import ClientWebSocketResponse
 
-    Socket = ClientWebSocketResponse | websocket.WebSocket
+    from windlass.client.access.websocket import WebSocket
 
+    Socket = ClientWebSocketResponse | WebSocket
+
+# The numbers of RFC 6455. Each kind of socket has them from its own library, which is slow to import.
+TEXT_MESSAGE, BINARY_MESSAGE, CLOSE_MESSAGE = 1, 2, 8
+NORMAL_CLOSURE = 1000
 NO_UPGRADE = "Upgrade request required"
 """How the API server rejects a plain request for a stream, after authorization and admission have allowed it."""
 
@@ -48,10 +52,10 @@ class Channels:
                 message = await self._socket.receive()
             except ConnectionError:  # aiohttp could not reply to a ping, but has the messages that followed it
                 continue
-            if message.type == websocket.BINARY and message.data:
+            if message.type == BINARY_MESSAGE and message.data:
                 yield message.data[0], message.data[1:]
-            elif message.type not in (websocket.BINARY, websocket.TEXT):
-                is_normal = message.type == websocket.CLOSE and message.data == websocket.NORMAL_CLOSURE
+            elif message.type not in (BINARY_MESSAGE, TEXT_MESSAGE):
+                is_normal = message.type == CLOSE_MESSAGE and message.data == NORMAL_CLOSURE
                 self.was_cut = not is_normal and not self._is_closed
                 return
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlsplit
 
-from windlass.apimachinery.parsing.simple_yaml import parse_simple_mapping
+from windlass.apimachinery.parsing.yamlparse import Budget, parse_documents
 from windlass.apimachinery.types import Obj
 from windlass.certificates import Reloader
 from windlass.client.access import fields
@@ -243,7 +243,7 @@ def cluster_authority(path: str | os.PathLike[str]) -> str:
 
 def parse_kubeconfig(text: str, file: Path) -> Obj:
     """Parse a kubeconfig and check its structure. An empty file is an empty kubeconfig. Raises ConfigError."""
-    config = parse_simple_mapping(text) or _parse_yaml(text, file)
+    config = _parse_yaml(text, file)
     for section, key in SECTIONS.items():
         entries = config.get(section) or []
         if not isinstance(entries, list) or not all(
@@ -254,8 +254,6 @@ def parse_kubeconfig(text: str, file: Path) -> Obj:
 
 
 def _parse_yaml(text: str, file: Path) -> Obj:
-    from windlass.apimachinery.parsing.yamlparse import Budget, parse_documents  # noqa: PLC0415 - imports PyYAML
-
     try:
         documents = list(parse_documents(text, Budget(MAX_NODES, MAX_CHARACTERS)))
     except ApiError as error:

@@ -23,6 +23,8 @@ class HttpRequest:
     params: Sequence[tuple[str, str]] = ()
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes | None = None
+    timeout_seconds: float | None = None
+    """Replaces the transport's limit on `request`. Streams have none."""
 
 
 @dataclass(frozen=True, slots=True)

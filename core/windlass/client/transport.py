@@ -190,7 +190,7 @@ class HttpTransport:
     async def _send(self, request: HttpRequest) -> HttpResponse:
         if self._connector is not None:
             await self._connector.wait_for_turn()
-        timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, connect=CONNECT_SECONDS)
+        timeout = aiohttp.ClientTimeout(total=request.timeout_seconds or REQUEST_SECONDS, connect=CONNECT_SECONDS)
         credential = await self._credential()
         started = time.perf_counter()
         code: int | str = NO_RESPONSE

@@ -1,51 +1,55 @@
-"""One exchange of HTTP/1.1 on a `Wire`. `http.client` can only block, and imports the `email` package."""
+"""One exchange of HTTP/1.1 on a `Wire`. httptools parses the response."""
 
 import ssl
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from string import punctuation
 from typing import BinaryIO
 from urllib.parse import quote
 
+from httptools import HttpParserCallbackError, HttpParserError, HttpParserUpgrade, HttpResponseParser
+
 from windlass.client.access.wire import CHUNK_BYTES, ProtocolError, Wire
 
+PROTOCOL = b"HTTP/"
 SWITCHING_PROTOCOLS = 101
-WITHOUT_BODY = (SWITCHING_PROTOCOLS, 204, 304)
-MAX_HEADERS = 1000
-PUNCTUATION = "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
+MAX_HEAD_BYTES = 1024 * 1024
+"""Also limits what comes between two parts of a body. httptools has no limits."""
 
 
 class Response:
-    """A response whose head has arrived. Header names are in lower case. Its methods raise OSError."""
+    """The response to one request. Header names are in lower case. Its coroutines raise OSError.
 
-    def __init__(self, wire: Wire, status: int, headers: dict[str, str], *, has_body: bool) -> None:
+    The methods `on_*` are the parser's callbacks.
+    """
+
+    def __init__(self, wire: Wire, method: str) -> None:
         self.wire = wire
-        self.status = status
-        self.headers = headers
-        self._is_chunked = has_body and headers.get("transfer-encoding", "").lower() == "chunked"
-        self._is_in_chunk = False
-        self._remaining: int | None = 0
-        """The unread bytes of the body or of its current chunk. None if the body ends with the connection."""
-        if has_body and not self._is_chunked:
-            self._remaining = _number(headers["content-length"], 10) if "content-length" in headers else None
+        self.status = 0
+        self.headers: dict[str, str] = {}
+        self.upgraded: bytes | None = None
+        """If the server has switched protocols, the bytes of the new one that arrived with the head."""
+        self._method = method
+        self._parser = HttpResponseParser(self)
+        self._start = b""
+        self._parts: list[bytes] = []
+        self._is_complete = False
+        self._keeps_alive = False
 
     @property
     def leaves_wire_usable(self) -> bool:
-        """Whether the body has been read, and the server accepts another request."""
-        is_read = self._remaining == 0 and not self._is_chunked
-        return is_read and "close" not in self.headers.get("connection", "").lower()
+        """Whether exactly the response has arrived, and the server accepts another request."""
+        return self._is_complete and self._keeps_alive
+
+    async def read_head(self) -> None:
+        """Wait for the status and the headers. Informational responses are skipped."""
+        await self._receive_until(lambda: self.status)
 
     async def read_some(self) -> bytes:
         """Return the next part of the body, or b"" at its end."""
-        if self._is_chunked and not self._remaining:
-            await self._begin_chunk()
-        if self._remaining is None:
-            return await self.wire.read_some()
-        if not self._remaining:
-            return b""
-        data = await self.wire.read_some(self._remaining)
-        if not data:
-            raise ProtocolError("the server closed the connection before the end of its response")
-        self._remaining -= len(data)
+        await self._receive_until(lambda: self._parts or self._is_complete)
+        data = b"".join(self._parts)
+        self._parts.clear()
         return data
 
     async def read(self) -> bytes:
@@ -55,15 +59,62 @@ class Response:
             parts.append(part)
         return b"".join(parts)
 
-    async def _begin_chunk(self) -> None:
-        if self._is_in_chunk and await self.wire.read_line():
-            raise ProtocolError("a chunk of the response is longer than its size")
-        self._is_in_chunk = False
-        size = _number((await self.wire.read_line()).decode("latin-1").partition(";")[0], 16)
-        if not size:
-            await _read_headers(self.wire)  # the trailers
-        self._remaining = size
-        self._is_chunked = self._is_in_chunk = size > 0
+    async def _receive_until(self, is_enough: Callable[[], object]) -> None:
+        size = 0
+        while not is_enough():
+            if size > MAX_HEAD_BYTES:
+                raise ProtocolError("the headers of the response are too long")
+            data = await self.wire.read_some()
+            size += len(data)
+            if data:
+                self._parse(data)
+            elif self.status and self.headers.keys().isdisjoint(("content-length", "transfer-encoding")):
+                self._is_complete = True  # such a body ends with the connection
+            else:
+                raise ProtocolError("the server closed the connection before the end of its response")
+
+    def _parse(self, data: bytes) -> None:
+        self._start += data[: len(PROTOCOL) - len(self._start)]
+        if not PROTOCOL.startswith(self._start):  # the parser also accepts RTSP
+            raise ProtocolError("the response is not HTTP")
+        try:
+            self._parser.feed_data(data)
+        except HttpParserUpgrade as upgrade:
+            self.upgraded = data[upgrade.args[0] :]
+        except HttpParserCallbackError as error:
+            raise error.__context__ or error from None  # httptools also wraps KeyboardInterrupt
+        except HttpParserError as error:
+            self._keeps_alive = False
+            if not self._is_complete:
+                raise ProtocolError(f"the response is not valid HTTP: {error}") from None
+
+    def on_message_begin(self) -> None:
+        """Forget an informational response, and distrust a connection that has a second final one."""
+        self._keeps_alive = False
+        if not self.status:
+            self.headers.clear()
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        """Record a header, but no trailer."""
+        if not self.status:
+            self.headers[name.decode().lower()] = value.decode(errors="replace").strip()
+
+    def on_headers_complete(self) -> None:
+        """Record the final status."""
+        status = self._parser.get_status_code()
+        if not self.status and (status >= 200 or status == SWITCHING_PROTOCOLS):
+            self.status = status
+            self._keeps_alive = self._parser.should_keep_alive()
+            self._is_complete = self._method == "HEAD"  # the parser does not know the request
+
+    def on_body(self, data: bytes) -> None:
+        """Keep a part of the body."""
+        if not self._is_complete:
+            self._parts.append(data)
+
+    def on_message_complete(self) -> None:
+        """Record the end of the final response."""
+        self._is_complete = bool(self.status)
 
 
 async def exchange(
@@ -83,22 +134,15 @@ async def exchange(
             await wire.send(head)
             while part := body.read(CHUNK_BYTES):
                 await wire.send(part)
-    while True:
-        version, _, rest = (await wire.read_line()).decode("latin-1").partition(" ")
-        if version not in ("HTTP/1.0", "HTTP/1.1"):
-            raise ProtocolError("the response is not HTTP")
-        status = _number(rest[:3], 10)
-        received = await _read_headers(wire)
-        if version == "HTTP/1.0":
-            received.setdefault("connection", "close")
-        if status >= 200 or status == SWITCHING_PROTOCOLS:
-            return Response(wire, status, received, has_body=method != "HEAD" and status not in WITHOUT_BODY)
+    response = Response(wire, method)
+    await response.read_head()
+    return response
 
 
 def _head(method: str, path: str, host: str, headers: Iterable[tuple[str, str]]) -> bytes:
     if not host.isascii():
         host = host.encode("idna").decode()
-    target = quote(path, safe=PUNCTUATION, errors="surrogateescape")
+    target = quote(path, safe=punctuation, errors="surrogateescape")
     lines = [f"{method} {target} HTTP/1.1", f"Host: {host}", "Accept-Encoding: identity"]
     for name, value in headers:
         line = f"{name}: {value}"
@@ -106,21 +150,3 @@ def _head(method: str, path: str, host: str, headers: Iterable[tuple[str, str]])
             raise ValueError(f"the header {name!r} has a line break")
         lines.append(line)
     return "\r\n".join([*lines, "", ""]).encode()
-
-
-async def _read_headers(wire: Wire) -> dict[str, str]:
-    headers: dict[str, str] = {}
-    for _ in range(MAX_HEADERS):
-        line = await wire.read_line()
-        if not line:
-            return headers
-        name, _colon, value = line.decode(errors="replace").partition(":")
-        headers[name.lower()] = value.strip()
-    raise ProtocolError("the response has too many headers")
-
-
-def _number(text: str, base: int) -> int:
-    if text.strip().isalnum():  # `int` would accept a sign
-        with suppress(ValueError):
-            return int(text, base)
-    raise ProtocolError(f"the response has {text[:20]!r} in place of a number")

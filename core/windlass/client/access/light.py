@@ -64,9 +64,9 @@ class LightTransport:
         self._idle: deque[tuple[Wire, float]] = deque()
         """The unused connections, each with the time at which it expires."""
 
-    async def request(self, request: HttpRequest, timeout_seconds: float = REQUEST_SECONDS) -> HttpResponse:
+    async def request(self, request: HttpRequest) -> HttpResponse:
         """Send a request and read the whole response. The timeout limits each wait for the server."""
-        response = await self._send(request, timeout_seconds)
+        response = await self._send(request, request.timeout_seconds or REQUEST_SECONDS)
         try:
             return await _whole(response)
         finally:
@@ -91,11 +91,11 @@ class LightTransport:
         with closing(response.wire):
             if response.status >= 400:
                 raise error_of(await _whole(response))
-            if not websocket.is_accepted(response):
+            if response.upgraded is None or response.headers["upgrade"].lower() != "websocket":
                 message = f"the response with status {response.status} did not open a WebSocket"
                 raise from_status({"message": message}, response.status)
             response.wire.timeout_seconds = None
-            opened = websocket.WebSocket(response.wire)
+            opened = websocket.WebSocket(response.wire, response.upgraded)
             try:
                 yield opened
             finally:

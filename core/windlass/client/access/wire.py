@@ -21,7 +21,6 @@ KEEPALIVE_INTERVAL_SECONDS = 5
 KEEPALIVE_PROBES = 3
 
 CHUNK_BYTES = 64 * 1024
-MAX_LINE_BYTES = 1024 * 1024
 
 
 class ProtocolError(OSError):
@@ -62,8 +61,7 @@ class Wire:
         self._waiter = waiter
         self._lock = threading.Lock()
         self._unsent: deque[memoryview] = deque()
-        self._unread = bytearray()
-        weakref.finalize(self, opened.close)  # `Connection.get` has no matching close
+        weakref.finalize(self, opened.close)  # `Connection.run_without_loop` has no matching close
 
     @classmethod
     async def open(
@@ -87,52 +85,22 @@ class Wire:
             with self._lock, _isolating_errors():
                 self._socket.recv(1)
         except BlockingIOError, ssl.SSLWantReadError:
-            return not self._unread and not self._unsent
+            return not self._unsent
         except OSError:
             return False
         return False
 
-    async def read_some(self, limit: int = CHUNK_BYTES) -> bytes:
+    async def read_some(self) -> bytes:
         """Return at least one byte, or b"" at the end."""
-        if not self._unread:
-            await self._receive()
-        return self.take(limit)
-
-    async def peek(self, size: int) -> bytes:
-        """Return the next bytes, and leave them unread. So a cancelled caller loses nothing."""
-        while len(self._unread) < size:
-            if not await self._receive():
-                raise ProtocolError("the server closed the connection")
-        return bytes(self._unread[:size])
-
-    async def read_line(self) -> bytes:
-        """Return the next line, without its end."""
-        while (end := self._unread.find(b"\n")) < 0:
-            if len(self._unread) > MAX_LINE_BYTES:
-                raise ProtocolError("a line of the response is too long")
-            await self.peek(len(self._unread) + 1)
-        return self.take(end + 1).rstrip(b"\r\n")
-
-    def take(self, limit: int) -> bytes:
-        """Remove and return bytes that have already arrived."""
-        data = bytes(self._unread[:limit])
-        del self._unread[:limit]
-        return data
-
-    async def _receive(self) -> bool:
-        """Wait for more bytes. Return False at the end."""
         await self._waiter.let_others_run()
         while True:
             try:
                 with self._lock, _isolating_errors():
-                    data = self._socket.recv(CHUNK_BYTES)
+                    return self._socket.recv(CHUNK_BYTES)
             except BlockingIOError, ssl.SSLWantReadError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=False)
             except ssl.SSLWantWriteError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=True)
-            else:
-                self._unread += data
-                return bool(data)
 
     async def send(self, data: bytes) -> None:
         """Send data, and wait until the kernel has all of it. After a cancellation, the next call sends the rest."""

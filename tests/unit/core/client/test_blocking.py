@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from windlass import clock
 from windlass.cli.connection import Connection
 from windlass.cli.toolkit.streams import read_stream
 from windlass.client.kubeconfig import Kubeconfig
@@ -53,25 +52,24 @@ def test_a_stream_that_is_cut_off_fails_after_what_has_arrived(responding, rest)
                 received.extend(chunk)
 
     with pytest.raises(RequestTimeoutError, match="the connection to the API server was lost"):
-        responding(b"HTTP/1.1 200 OK\r\n" + rest).run_blocking(read)
+        responding(b"HTTP/1.1 200 OK\r\n" + rest).run_without_loop(read)
     assert received == b"first"
 
 
 def test_a_rejection_is_read_although_the_body_could_not_be_sent(responding):
     connection = responding(b"HTTP/1.1 413 Too Large\r\nContent-Length: 9\r\n\r\ntoo large")
     with pytest.raises(ApiError, match="too large"):
-        connection.run_blocking(lambda client: client.raw("POST", "/", body=bytes(2**25)))
+        connection.run_without_loop(lambda client: client.raw("POST", "/", body=bytes(2**25)))
 
 
-@pytest.mark.parametrize("inner", ["run", "run_light", "run_blocking"])
-def test_blocking_work_may_sleep_and_start_other_work(responding, inner):
+@pytest.mark.parametrize("inner", ["run", "run_light"])
+def test_work_in_an_event_loop_may_start_other_work(responding, inner):
     connection = responding(b"")
 
     async def work(_client):
-        await clock.SystemClock().sleep(0)
         return getattr(connection, inner)(lambda _client: asyncio.sleep(0, "done"))
 
-    assert connection.run_blocking(work) == "done"
+    assert connection.run_light(work) == "done"
 
 
 def test_work_that_needs_an_event_loop_is_not_taken_for_finished(responding):
@@ -105,6 +103,7 @@ def test_each_framing_of_a_body_is_read(responding, way, response):
         pytest.param(b"HTTP/1.1 200 OK\r\nLink: " + b"a" * 2**21 + b"\r\n\r\n", id="endless line"),
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nb0\r\n0\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nContent-",
+        pytest.param(b"HTTP/1.1 200 OK\r\n" + b"a: b\r\n" * 2**19 + b"\r\n", id="endless headers"),
         b"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nbody\r\n0\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nz\r\n",
@@ -115,6 +114,20 @@ def test_an_invalid_response_is_an_error(responding, response):
         responding(response).run_without_loop(get)
 
 
+def test_a_response_to_head_has_no_body(responding):
+    connection = responding(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n")
+    assert connection.run_without_loop(lambda client: client.raw("HEAD", "/")).body == b""
+
+
+def test_ctrl_c_in_the_parser_is_no_lost_connection(responding, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("windlass.client.access.http1.Response.on_body", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        responding(b"HTTP/1.0 200 OK\r\n\r\nbody").run_without_loop(get)
+
+
 def test_the_first_ctrl_c_interrupts_blocking_work(responding):
     async def work(_client):
         signal.raise_signal(signal.SIGINT)
@@ -123,6 +136,6 @@ def test_the_first_ctrl_c_interrupts_blocking_work(responding):
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         with pytest.raises(KeyboardInterrupt):
-            responding(b"").run_blocking(work)
+            responding(b"").run_without_loop(work)
     finally:
         signal.signal(signal.SIGINT, previous)

@@ -43,11 +43,11 @@ def blocking_get(connection):
 
 
 def blocking_request(connection):
-    return connection.run_blocking(lambda client: request(client.transport))
+    return connection.run_without_loop(lambda client: request(client.transport))
 
 
 def blocking_stream(connection):
-    return connection.run_blocking(lambda client: stream(client.transport))
+    return connection.run_without_loop(lambda client: stream(client.transport))
 
 
 def websocket_without_loop(connection):

@@ -56,7 +56,7 @@ def transport_to(server, waiter):
 
 
 def send(transport, method, path, timeout_seconds=60):
-    return complete(transport.request(HttpRequest(method, path), timeout_seconds)).body.decode()
+    return complete(transport.request(HttpRequest(method, path, timeout_seconds=timeout_seconds))).body.decode()
 
 
 def test_each_thread_gets_its_own_response(server):

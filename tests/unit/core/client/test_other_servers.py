@@ -31,7 +31,7 @@ class Servers:
         path, ca = self._directory / "admin.kubeconfig", self._authority.certificate_path
         write_kubeconfig(path, server=urls[0], other_servers=urls, ca=ca, certificate=certificate, key=key)
         connection = await asyncio.to_thread(connect, DataDir(self._directory), path)
-        self._stack.push_async_callback(asyncio.to_thread, connection.run_blocking, lambda client: client.close())
+        self._stack.push_async_callback(asyncio.to_thread, connection.run_without_loop, lambda client: client.close())
         return connection
 
     async def _start(self, number, state):

@@ -1,7 +1,7 @@
 """Kubeconfigs, what a server sees of a client that uses each, and that server with its proxies.
 
 `tests/unit/core/client/test_kubeconfig_access.py` checks Windlass against `CASES`, and
-`tests/integration/test_like_kubectl.py` checks kubectl against them.
+`tests/integration/plugins/cli/test_like_kubectl.py` checks kubectl against them.
 """
 
 import asyncio
@@ -35,6 +35,16 @@ CASES = {
     "exec and as": ({}, {"exec": EXEC, "as": "v"}, {"token": "run1", "as": {"user": ["v"]}}),
     "exec certificate": ({}, {"exec": EXEC | {"env": [{"name": "RESPONSE", "value": "pair"}]}}, {"certificate": "al"}),
     "token before exec": ({}, TOKEN | {"exec": EXEC}, {"token": "static"}),
+    "token file": ({}, TOKEN | {"tokenFile": "token"}, {"token": "filed"}),
+    "missing token file": ({}, TOKEN | {"tokenFile": "gone"}, {"token": "static"}),
+    "password": ({}, {"username": "a", "password": "b", "exec": EXEC}, {"token": "Basic YTpi"}),
+    "password in the URL": ({"server": "https://a:b%40@SERVER"}, TOKEN, {"token": "Basic YTpiQA=="}),
+    "password and token": ({}, TOKEN | {"username": "a", "password": "b"}, "either a token, or username"),
+    "key without certificate": ({}, TOKEN | {"client-key": "gone"}, {"token": "static"}),
+    "untidy URL": ({"server": "hTTps://SERVER//?a=b"}, TOKEN, {"token": "static"}),
+    "no TLS": ({"server": "http://PLAIN"}, TOKEN | {"as": "v"}, {"as": {"user": ["v"]}}),
+    "no scheme": ({"server": "PLAIN"}, {"exec": EXEC}, {}),
+    "no user": ({"server": "PLAIN"}, None, {}),
     "server name": (NAMED, TOKEN, {"token": "static", "name": "api.example"}),
     "http proxy": (
         NAMED | {"proxy-url": "http://u:p@HTTP"},
@@ -82,7 +92,7 @@ CASES = {
 
 
 class Site:
-    """A TLS server that responds with what it has seen of the client, an HTTP proxy and a SOCKS5 proxy."""
+    """A server, with and without TLS, that responds with what it has seen of the client, and two kinds of proxy."""
 
     def __init__(self, directory):
         self.directory, self.addresses, self._seen = directory, {}, {}
@@ -98,6 +108,7 @@ class Site:
         certificate, key = (path.read_text() for path in authority.issue("al", CertificateRequest("al")))
         self.respond_with("pair", clientCertificateData=certificate, clientKeyData=key)
         self.respond_with("token", token="TOKEN")
+        (directory / "token").write_text("filed\n")
         (directory / "plugin").write_text(PLUGIN)
         (directory / "plugin").chmod(0o755)
 
@@ -111,7 +122,7 @@ class Site:
         cluster = {"server": "https://SERVER", "certificate-authority": "ca.crt"} | cluster
         config = {"apiVersion": "v1", "kind": "Config", "current-context": "c"}
         for key, settings in (("context", {"cluster": "c", "user": "c"}), ("cluster", cluster), ("user", user)):
-            config[f"{key}s"] = [{"name": "c", key: settings}]
+            config[f"{key}s"] = None if settings is None else [{"name": "c", key: settings}]
         text = json.dumps(config)
         for name, address in self.addresses.items():
             text = text.replace(name, address)
@@ -123,11 +134,13 @@ class Site:
         runner = web.ServerRunner(web.Server(self._respond))
         await runner.setup()
         await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=self.tls).start()
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
         relay = partial(_relay, runner.addresses[0][1])
         http = await asyncio.start_server(partial(relay, self._http_handshake), "127.0.0.1", 0)
         socks = await asyncio.start_server(partial(relay, self._socks_handshake), "127.0.0.1", 0)
         ends = {
             "SERVER": runner.addresses[0],
+            "PLAIN": runner.addresses[1],
             "HTTP": http.sockets[0].getsockname(),
             "SOCKS": socks.sockets[0].getsockname(),
         }

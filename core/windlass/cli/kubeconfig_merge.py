@@ -51,7 +51,7 @@ def merge_kubeconfig(
     make_directories(target.resolve().parent)
     with _locked(target):
         text = read_text(target, "kubeconfig") if target.exists() else ""
-        old = parse_kubeconfig(text, target)
+        old = parse_kubeconfig(text, target, to_rewrite=True)
         new = copy.deepcopy(old) or {"apiVersion": "v1", "kind": "Config"}
         mark = {"name": EXTENSION, "extension": {"origin": origin}}
         cluster = _upsert(new, "clusters", _settings(source, "clusters", "windlass"), mark, others)
@@ -117,7 +117,7 @@ def _render(text: str, old: Obj, new: Obj) -> str:
         for key, value in new.items():
             if key not in old or value != old[key]:
                 edited = _edit(edited, key, old.get(key), value)
-        if parse_kubeconfig(edited, Path()) == new:
+        if parse_kubeconfig(edited, Path(), to_rewrite=True) == new:
             return edited
     return dump_yaml(new)
 

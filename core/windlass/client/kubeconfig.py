@@ -5,12 +5,11 @@ import binascii
 import os
 import ssl
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
-from urllib.parse import urlsplit
 
 from windlass.apimachinery.parsing.yamlparse import Budget, parse_documents
 from windlass.apimachinery.types import Obj
@@ -114,12 +113,8 @@ class Kubeconfig:
     @property
     def server(self) -> str:
         """The API server's URL."""
-        server = self._other_server or str(self._cluster.settings.get("server") or "")
-        if not server.startswith(("https://", "http://")):
-            raise ConfigError(f"{self._description}: cluster {self._context.get('cluster')!r} has no server URL")
-        with self._checking(f"server {server}"):
-            urlsplit(server).port  # noqa: B018 - raises for an invalid port
-        return server.rstrip("/")
+        with self._checking(f"cluster {self._context.get('cluster')!r}"):
+            return fields.server_url({"server": self._other_server} if self._other_server else self._cluster.settings)
 
     @property
     def authority(self) -> str:
@@ -135,7 +130,9 @@ class Kubeconfig:
             server_name = fields.one_line(cluster, "tls-server-name") or None
             proxy_url = fields.proxy_url(cluster)
         with self._checking(f"user {self._context.get('user')!r}"):
-            return AccessOptions(server_name, proxy_url, fields.impersonation(user.settings), self._plugin(user))
+            login = fields.basic_login(cluster, user.settings)
+            plugin = None if login else self._plugin(user)
+            return AccessOptions(server_name, proxy_url, fields.impersonation(user.settings), plugin, login)
 
     @cached_property
     def reader(self) -> LightTransport:
@@ -164,12 +161,20 @@ class Kubeconfig:
 
     @property
     def _user(self) -> _Entry:
-        return self._entry("users", self._context.get("user"))
+        """The context's user. As in kubectl, it may have none, and its credentials are never sent without TLS."""
+        name = self._context.get("user")
+        has_tls = self.server.startswith("https://")
+        user = self._entry("users", name, is_required=bool(name) and has_tls)
+        if has_tls:
+            return user
+        return user._replace(settings={key: user.settings.get(key) for key in fields.IMPERSONATION_FIELDS})
 
     @property
     def token(self) -> str:
-        """The user's `token` or the content of its `tokenFile`, or ''."""
-        token = str(self._user.settings.get("token") or self._user.text("tokenFile")).strip()
+        """The content of the user's `tokenFile`, or else its `token`, or ''."""
+        token = str(self._user.settings.get("token") or "").strip()
+        with suppress(ConfigError) if token else nullcontext():  # as in kubectl, `token` replaces a missing file
+            token = self._user.text("tokenFile").strip() or token
         with self._checking(f"user {self._context.get('user')!r}"):
             return fields.one_line({"token": token}, "token")
 
@@ -204,7 +209,7 @@ class Kubeconfig:
         self._cluster = self._entry("clusters", self._context.get("cluster"))
         return self._tls()
 
-    def _entry(self, section: str, name: object) -> _Entry:
+    def _entry(self, section: str, name: object, *, is_required: bool = True) -> _Entry:
         for file, config in self._configs.items():
             for entry in config.get(section) or ():
                 if str(entry.get("name") or "") == str(name or ""):
@@ -212,12 +217,14 @@ class Kubeconfig:
                     with self._checking(f"{SECTIONS[section]} {name!r}"):
                         fields.check_names(SECTIONS[section], settings)
                     return _Entry(settings, file)
-        raise ConfigError(f"{self._description}: no entry {name or ''!r} in {section}")
+        if is_required:
+            raise ConfigError(f"{self._description}: no entry {name or ''!r} in {section}")
+        return _Entry({}, self._context_entry.file)
 
     def _tls(self, identity: str = "") -> ssl.SSLContext:
         """Return a context that presents `identity`, a certificate and key in PEM, or else the user's own."""
         certificate = self._user.text("client-certificate")
-        key = self._user.text("client-key")
+        key = certificate and self._user.text("client-key")
         with self._checking(f"cluster {self._context.get('cluster')!r}"):
             is_insecure = fields.skips_verification(self._cluster.settings)
         if certificate and not key:
@@ -241,19 +248,12 @@ def cluster_authority(path: str | os.PathLike[str]) -> str:
     return Kubeconfig([Path(path)]).authority
 
 
-def parse_kubeconfig(text: str, file: Path) -> Obj:
-    """Parse a kubeconfig and check its structure. An empty file is an empty kubeconfig. Raises ConfigError."""
-    config = _parse_yaml(text, file)
-    for section, key in SECTIONS.items():
-        entries = config.get(section) or []
-        if not isinstance(entries, list) or not all(
-            isinstance(entry, dict) and isinstance(entry.get(key) or {}, dict) for entry in entries
-        ):
-            raise ConfigError(f"kubeconfig {file}: {section} must be a list of entries with `name` and `{key}`")
-    return config
+def parse_kubeconfig(text: str, file: Path, *, to_rewrite: bool = False) -> Obj:
+    """Parse a kubeconfig and check its structure. An empty file is an empty kubeconfig. Raises ConfigError.
 
-
-def _parse_yaml(text: str, file: Path) -> Obj:
+    Like kubectl, this ignores further documents, all but the last of a repeated key, and null entries. With
+    `to_rewrite` they are errors, because writing the result would drop them.
+    """
     try:
         documents = list(parse_documents(text, Budget(MAX_NODES, MAX_CHARACTERS)))
     except ApiError as error:
@@ -263,10 +263,18 @@ def _parse_yaml(text: str, file: Path) -> Obj:
     config = documents[0].value
     if not isinstance(config, dict):
         raise ConfigError(f"kubeconfig {file}: not a mapping")
-    if len(documents) > 1 or set(documents[0].duplicates) & set(SECTIONS):
+    if to_rewrite and (len(documents) > 1 or set(documents[0].duplicates) & set(SECTIONS)):
         raise ConfigError(
             f"kubeconfig {file}: contains several kubeconfigs; keep them in separate files and list those in KUBECONFIG"
         )
+    for section, key in SECTIONS.items():
+        entries = config.get(section) or []
+        if isinstance(entries, list) and not to_rewrite:
+            entries[:] = [entry for entry in entries if entry is not None]
+        if not isinstance(entries, list) or not all(
+            isinstance(entry, dict) and isinstance(entry.get(key) or {}, dict) for entry in entries
+        ):
+            raise ConfigError(f"kubeconfig {file}: {section} must be a list of entries with `name` and `{key}`")
     return config
 
 

@@ -23,7 +23,7 @@ from windlass.certificates import Reloader
 from windlass.client.access.exec_plugin import Credential
 from windlass.client.access.failures import lost, unreachable
 from windlass.client.access.light import CONNECT_SECONDS, REQUEST_SECONDS
-from windlass.client.access.options import AccessOptions, bearer
+from windlass.client.access.options import AccessOptions
 from windlass.client.access.wire import keep_alive
 from windlass.client.in_flight import Flow, InFlight, flow_of
 from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, error_of
@@ -321,7 +321,7 @@ class HttpTransport:
         """Return what determines identity and trust, for requests and WebSockets alike."""
         if self.reloader is not None:
             self._ssl = self.reloader.current
-        headers = [*bearer(credential.token if credential else self._token), *self._options.impersonation]
+        headers = self._options.headers(credential.token if credential else self._token)
         if headers and request.headers:  # a request's own header replaces the transport's
             own = set(map(str.lower, request.headers))
             headers = [header for header in headers if header[0].lower() not in own]

@@ -140,7 +140,6 @@ def test_a_bad_token_line_is_named_but_not_quoted(tmp_path, line, cause):
         ("", "current-context is not set"),
         ("clusters: {a: b}", "clusters must be a list"),
         ("users: [admin]", "users must be a list"),
-        (KUBECONFIG * 2, "several kubeconfigs"),
     ],
 )
 def test_a_malformed_kubeconfig_is_explained(tmp_path, text, cause):

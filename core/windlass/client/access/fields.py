@@ -4,12 +4,15 @@ kubectl ignores a field that it does not know. A client that ignores `as`, or a 
 than its user intended, so such fields are rejected. Other unknown fields are notes or belong to other tools.
 """
 
+import base64
+from string import punctuation
 from typing import Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import SplitResult, quote, unquote, urlsplit
 
 from windlass.apimachinery.types import Obj
 from windlass.client.access.options import Headers
 
+IMPERSONATION_FIELDS = ("as", "as-uid", "as-groups", "as-user-extra")
 FIELDS = {
     "cluster": [
         "server",
@@ -28,18 +31,13 @@ FIELDS = {
         "client-certificate-data",
         "client-key",
         "client-key-data",
+        "username",
+        "password",
         "exec",
-        "as",
-        "as-uid",
-        "as-groups",
-        "as-user-extra",
+        *IMPERSONATION_FIELDS,
         "extensions",
     ],
     "context": ["cluster", "user", "namespace", "extensions"],
-}
-UNSUPPORTED = {
-    "auth-provider": "use an `exec` credential plugin, such as kubelogin for OpenID Connect",
-    **dict.fromkeys(("username", "password"), "use a token or a client certificate"),
 }
 PROXY_SCHEMES = ("http", "https", "socks5")
 _SECTION_OF = {field.lower(): (field, section) for section, fields in FIELDS.items() for field in fields}
@@ -48,14 +46,42 @@ _SECTION_OF = {field.lower(): (field, section) for section, fields in FIELDS.ite
 def check_names(section: str, settings: Obj) -> None:
     """Raise ValueError for a field that is unsupported, misspelled or in the wrong section."""
     for name in (name for name, value in settings.items() if value and name not in FIELDS[section]):
-        if name in UNSUPPORTED:
-            raise ValueError(f"{name} is not supported; {UNSUPPORTED[name]}")
+        if name == "auth-provider":
+            advice = "use an `exec` credential plugin, such as kubelogin for OpenID Connect"
+            raise ValueError(f"{name} is not supported; {advice}")
         from difflib import get_close_matches  # noqa: PLC0415 - only an error needs it
 
         for close in get_close_matches(name.lower(), _SECTION_OF, n=1, cutoff=0.85):
             field, home = _SECTION_OF[close]
             advice = f"did you mean {field}?" if home == section else f"{field} belongs to the {home}"
             raise ValueError(f"unknown field {name}; {advice}")
+
+
+def server_url(cluster: Obj) -> str:
+    """Return `server` with a scheme, and without a login, a query or a trailing slash. Raises ValueError."""
+    url = _split_server(cluster)
+    path = "".join(f"/{quote(part, safe=punctuation)}" for part in url.path.split("/") if part)
+    return f"{url.scheme}://{url.netloc.rpartition('@')[2]}{path}"
+
+
+def basic_login(cluster: Obj, user: Obj) -> str:
+    """Return the login in the server's URL, or else `username` and `password`, in base64, or ''. Raises ValueError."""
+    url = _split_server(cluster)
+    login = f"{one_line(user, 'username')}:{one_line(user, 'password')}"
+    if login != ":" and user.get("token"):
+        raise ValueError("give either a token, or username and password")
+    if url.username is not None:
+        login = unquote(f"{url.username}:{url.password or ''}")
+    return "" if login == ":" else base64.b64encode(login.encode()).decode()
+
+
+def _split_server(cluster: Obj) -> SplitResult:
+    """As in kubectl, the default scheme is `http`, also for a cluster that has a CA."""
+    server = one_line(cluster, "server")
+    url = urlsplit(server if "://" in server else f"http://{server}")
+    if url.scheme not in ("http", "https") or not url.hostname or url.port == 0:
+        raise ValueError("no server URL; write one such as https://192.0.2.10:6443")
+    return url
 
 
 def skips_verification(cluster: Obj) -> bool:

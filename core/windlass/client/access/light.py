@@ -17,7 +17,7 @@ from windlass.apimachinery.status import from_status
 from windlass.certificates import Reloader
 from windlass.client.access.failures import lost, unreachable
 from windlass.client.access.http1 import Response, exchange
-from windlass.client.access.options import AccessOptions, bearer
+from windlass.client.access.options import AccessOptions
 from windlass.client.access.waiting import Waiter, complete
 from windlass.client.access.wire import Wire
 from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, error_of
@@ -118,7 +118,7 @@ class LightTransport:
         wire, is_reused = await self._wire(credential.tls if credential else None, timeout_seconds)
         wire.timeout_seconds = timeout_seconds
         own = set(map(str.lower, request.headers))  # a request's own header replaces the transport's
-        identity = [*bearer(credential.token if credential else self._token), *self._options.impersonation]
+        identity = self._options.headers(credential.token if credential else self._token)
         headers = [*(header for header in identity if header[0].lower() not in own), *request.headers.items()]
         query = f"?{urlencode(request.params, errors='surrogateescape')}" if request.params else ""
         try:

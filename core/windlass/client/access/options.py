@@ -19,8 +19,10 @@ class AccessOptions:
     proxy_url: str | None = field(default=None, repr=False)
     impersonation: Headers = ()
     plugin: ExecPlugin | None = None
+    basic_login: str = field(default="", repr=False)
+    """A user name and password, encoded for HTTP's Basic scheme. It replaces the token."""
 
-
-def bearer(token: str) -> Headers:
-    """Return the header for a token, or none if it is empty."""
-    return [("Authorization", f"Bearer {token}")] if token else []
+    def headers(self, token: str) -> Headers:
+        """Return the headers that identify the user."""
+        credential = f"Basic {self.basic_login}" if self.basic_login else token and f"Bearer {token}"
+        return [("Authorization", credential), *self.impersonation] if credential else self.impersonation

@@ -181,6 +181,13 @@ def test_a_broken_or_locked_file_is_left_alone(config, name, cause):
     assert {path.name: path.read_text() for path in config.parent.iterdir()} == {name: "clusters: ["}
 
 
+@pytest.mark.parametrize("separator", ["", "---\n"])
+def test_a_file_with_several_kubeconfigs_is_left_alone(config, separator):
+    config.write_text(MINE + separator + MINE)
+    assert "several kubeconfigs" in str(run_windlass(["kubeconfig", "--merge"]).error)
+    assert config.read_text() == MINE + separator + MINE
+
+
 @needs(Ability.SWITCH_USER | Ability.CHOWN)
 def test_sudo_writes_the_invoking_users_file(config, monkeypatch):
     with tempfile.TemporaryDirectory(dir="/tmp") as home:  # other users cannot enter tmp_path

@@ -5,6 +5,7 @@ import json
 import socket
 
 import pytest
+import yaml
 
 from tests.support.kubeconfigs import CASES, EXEC, TOKEN, Site
 from windlass.cli.connection import Connection
@@ -93,18 +94,39 @@ async def test_the_server_sees_what_the_kubeconfig_says(site, name):
     ("cluster", "user", "message"),
     [
         ({}, {"auth-provider": {"name": "oidc"}}, "user 'c': auth-provider is not supported; use an `exec`"),
-        ({}, {"username": "a", "password": "b"}, "username is not supported"),
         ({}, {"As": "viewer"}, "unknown field As; did you mean as?"),
         ({}, {"as": "v", "as-group": ["a"]}, "did you mean as-groups?"),
         ({}, {"token-file": "t"}, "did you mean tokenFile?"),
         ({"as": "viewer"}, {}, "cluster 'c': unknown field as; as belongs to the user"),
-        ({"server": "https://a:port"}, {}, "server https://a:port: Port"),
+        ({"server": "https://a:port"}, {}, "cluster 'c': Port"),
     ],
 )
 async def test_a_field_that_would_be_ignored_is_rejected(site, cluster, user, message):
     with pytest.raises(ConfigError) as caught:
         load_kubeconfig(site.kubeconfig(cluster, TOKEN | user))
     assert message in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "{first}\n---\n{second}",
+        "users: [{{name: c, user: {{token: second}}}}]\n{first}",
+        "{first}\ncontexts: [null, {{name: c, context: {{cluster: c, user: c}}}}]",
+        "{first}\nusers: [{{name: a, user: &a {{token: static}}}}, {{name: c, user: {{<<: *a}}}}]",
+    ],
+    ids=["two documents", "repeated key", "null entry", "anchor"],
+)
+async def test_an_odd_layout_is_read_as_by_kubectl(site, layout):
+    path = site.kubeconfig({}, TOKEN)
+    first = yaml.safe_dump(json.loads(path.read_text()))
+    path.write_text(layout.format(first=first, second=first.replace("static", "second")))
+    assert await seen_through(path, request) == {"token": "static"}
+
+
+async def test_a_server_keeps_its_path(site):
+    path = site.kubeconfig({"server": "https://a//k8s/é%20/?b#c"}, TOKEN)
+    assert Kubeconfig([path]).server == "https://a/k8s/%C3%A9%20"
 
 
 async def test_a_plugin_runs_again_after_a_401_or_expiry(site):

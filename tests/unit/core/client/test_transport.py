@@ -149,13 +149,6 @@ def kubeconfig(path, cluster, user):
     return path
 
 
-def test_kubeconfig_with_a_token_file(tmp_path):
-    (tmp_path / "token").write_text("abc\n")
-    transport = load_kubeconfig(kubeconfig(tmp_path / "k", {"server": "http://x:1/"}, {"tokenFile": "token"}))
-    assert transport.server == "http://x:1"
-    assert transport._token == "abc"
-
-
 @pytest.mark.parametrize(
     ("cluster", "user", "what"),
     [

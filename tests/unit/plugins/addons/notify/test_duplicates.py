@@ -147,14 +147,14 @@ async def test_a_problem_that_lacks_its_owner_is_no_new_incident(world):
 async def test_a_node_s_conditions_are_separate_and_its_loss_resolves_none(world):
     filling, memory = problem("DiskFilling", "Node", "a", severity="warning"), problem("MemoryPressure", "Node", "a")
     assert await world.after(45, filling, memory) == ["node/a: DiskFilling", "node/a: MemoryPressure"]
-    tainted = problem("UntoleratedTaint", cause="node.kubernetes.io/disk-pressure")
+    tainted = problem("UntoleratedTaint") | {"details": {"nodePressure": "true"}}
     assert await world.after(45, problem("DiskPressure", "Node", "a"), memory, tainted) == []
     lost = problem("NodeNotReady", "Node", "a")
     assert await world.after(400, lost, problem("NoReadyNode")) == ["node/a: NodeNotReady"]
 
 
 async def test_a_repository_that_is_down_is_one_message(world):
-    down = problem("BackupRepositoryFailed", "BackupRepository", "main", "", cause="The repository cannot be used (X).")
+    down = problem("BackupRepositoryFailed", "BackupRepository", "main", "") | {"details": {"condition": "Ready"}}
     failed = problem("BackupFailed", "PersistentVolumeClaim", severity="warning")
     assert await world.after(45, down, failed) == ["backuprepository/main: BackupRepositoryFailed"]
 

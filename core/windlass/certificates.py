@@ -19,7 +19,7 @@ from windlass.files import write_atomically
 
 LIFETIME_SECONDS = 365 * 86400
 BACKDATE = timedelta(minutes=5)
-"""Users' certificates, and all of earlier releases, are valid from this long before they were issued."""
+"""Users' certificates, and some stored ones, are valid from this long before they were issued."""
 LONG_BACKDATE = timedelta(days=20 * 365)
 """The same for the cluster's own, which must survive a clock that is set back.
 

@@ -36,7 +36,7 @@ class ClaimNames:
             if source_of(volume) and is_remote(volume):
                 self._remote.mkdir(parents=True, exist_ok=True)
                 (self._remote / source_of(volume)).touch()
-                path.unlink(missing_ok=True)  # an earlier release has recorded it as this node's data
+                path.unlink(missing_ok=True)  # a stored record may list it as this node's data
             elif read_or_empty(path) != claim:
                 write_atomically(path, claim, sync=True)
         except OSError as error:

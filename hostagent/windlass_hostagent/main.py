@@ -170,7 +170,7 @@ def remembered_endpoint(config: AgentConfig) -> str:
     memory = config.data_dir / f"runtime-endpoint-{choose_runtime(config.runtime)}"  # the next start may use another
     if config.runtime_endpoint:
         write_atomically(memory, config.runtime_endpoint)
-    # Earlier releases had one file for all runtimes.
+    # A data directory may have one file for all runtimes instead.
     return config.runtime_endpoint or read_or_empty(memory) or read_or_empty(memory.with_name("runtime-endpoint"))
 
 

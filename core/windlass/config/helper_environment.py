@@ -7,7 +7,7 @@ the plugins'.
 
 Its path does not depend on the plugins, because commands that name it are recorded and run again later. It reads the
 list of plugins at each start, so a rollout still switches with one rename. The processes that load the plugins keep it
-up to date, which covers a data directory that was moved, restored, or written by an earlier release.
+up to date, which covers a data directory that was moved or restored, or that lacks it.
 """
 
 import hashlib

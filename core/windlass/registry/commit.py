@@ -147,7 +147,7 @@ def _too_large(backend: Backend, kind: KindDefinition, size: str) -> TooLargeErr
 def _may_exceed_limit(backend: Backend, key: str, obj: Obj, draft: Draft) -> bool:
     """Return whether the object may exceed the limit.
 
-    It may if the object is being deleted, or was stored over the limit by an older release and does not grow.
+    It may if the object is being deleted, or was stored over the limit and does not grow.
     """
     if obj["metadata"].get("deletionTimestamp"):
         return len(draft.value) <= value_limit(backend.store)

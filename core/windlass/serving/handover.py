@@ -32,7 +32,7 @@ while [ -S "$0" ] && [ $errors -lt 5 ]; do
 done; } &"""
 """Its standard output is a socket that the server closes by exiting. A module that is killed is started again.
 
-One that keeps failing is given up, which frees the ports: Windlass may have been uninstalled, or replaced by 0.1.0.
+One that keeps failing is given up, which frees the ports: Windlass may have been uninstalled.
 """
 HOLD_SECONDS = 40.0
 """How long clients may wait for a server that does not come back. Longer than the supervisor's longest back-off."""

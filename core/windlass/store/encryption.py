@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 SECRETS = "core/secrets/"
 ENCRYPTED = b"\x01"
-"""First byte of an encrypted value. Others are JSON: Secrets of a store without credentials, or of older releases."""
+"""First byte of an encrypted value. Others are JSON: Secrets that were stored without encryption."""
 NONCE_BYTES = 12
 KEY_FILE = "state.key"
 """The key of a SQLite store, and of the backups in the data directory.

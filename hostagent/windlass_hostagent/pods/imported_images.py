@@ -242,7 +242,7 @@ class ImportedImages:
             return self._entries
 
     async def _recognize(self) -> dict[str, _Entry]:
-        """Find the imports of version 0.5.0 and earlier, or of a lost record: they have no digest from a registry."""
+        """Find the imports that have no record: they have no digest from a registry."""
         runtime = self._parts.default_runtime
         entries: dict[str, _Entry] = {}
         if not isinstance(runtime, ImageInspecting):

@@ -37,7 +37,7 @@ def mirror_of(pod: Obj, node: Obj) -> Obj:
 def _is_mirror_of(mirror: Obj, pod: Obj) -> bool:
     """Return whether a mirror has the pod's hash.
 
-    Releases up to 0.5.0 wrote the hash without dashes. A new mirror would briefly take the pod out of its Services.
+    A stored mirror may have the hash without dashes. A new mirror would briefly take the pod out of its Services.
     """
     wanted = pod["metadata"]["annotations"][HASH]
     return mirror["metadata"]["annotations"][MIRROR_ANNOTATION] in (wanted, wanted.replace("-", ""))

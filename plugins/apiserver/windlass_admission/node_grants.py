@@ -38,7 +38,7 @@ def _users_problem(claim: ObjView, node: str, request: AdmissionRequest) -> str:
     users = [pod for pod in pods if claim.get("name") in dict(claims_of(pod))]
     if not any(pod["spec"].get("nodeName") == node for pod in users):
         return f"no pod on node {node} uses it"
-    # A pod runs without a grant under an agent of an earlier release, or if the annotation was removed.
+    # A pod runs without a grant if it has run since before there were grants, or if the annotation was removed.
     running = {pod["spec"].get("nodeName", "") for pod in users if pod.get("status", {}).get("phase") == "Running"}
     if node in running:
         return ""

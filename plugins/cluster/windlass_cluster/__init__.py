@@ -12,6 +12,6 @@ maintenance. `commands/` has everything that knows click. A command plans a `Clu
 - A *host* (`hosts/`) is a machine that `up --nodes` simulates on this one.
 
 Every step is safe to repeat, so a command that was interrupted can run again. Pods outlive the processes, so a restart
-or an upgrade does not stop them. What `down` needs is on disk, because the API may be down by then. An earlier release
-must be able to take over again, and it rejects unknown fields in `cluster.json`, so new state gets a file of its own.
+or an upgrade does not stop them. What `down` needs is on disk, because the API may be down by then. The preceding
+release must be able to take over again, and it rejects unknown fields in `cluster.json`, so new state gets a new file.
 """

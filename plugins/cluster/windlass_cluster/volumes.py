@@ -23,7 +23,7 @@ PLUGINS_NOTES = "outlives-purge/[!.]*"
 
 
 def describe_volumes(data_dir: DataDir) -> list[str]:
-    """Return the claims and snapshots whose data is in a data directory. Releases before 0.3.0 recorded no claims."""
+    """Return the claims and snapshots whose data is in a data directory. A volume's claim may be unrecorded."""
     claims = {path.name: read_or_empty(path) for path in data_dir.root.glob(CLAIM_NAMES)}
     volumes = {path.stem for path in data_dir.root.glob(VOLUMES)} | claims.keys()
     volumes -= {Path(path).name for path in _retained(data_dir)}

@@ -1,6 +1,6 @@
 """Keeps a volume from following a copy of the data directory that is older than its data. The functions block.
 
-Before 0.3.0, pods went on writing to the directory that was copied. Following the copy would undo those writes.
+Pods may have gone on writing to the directory that was copied. Following the copy would undo those writes.
 """
 
 from pathlib import Path

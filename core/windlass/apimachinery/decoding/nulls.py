@@ -4,8 +4,8 @@ Python clients index the raw JSON, as in `event["lastTimestamp"]`, so these fiel
 memory they are absent like every other unset field, so that validators, controllers and plugins see one form. Nulls are
 added where a built-in object is encoded, and dropped where one is parsed.
 
-A field with `omitzero`, such as `creationTimestamp`, gets no null, but loses one: earlier releases have stored it in
-templates, and a null that reached a controller would change the template's hash and restart its pods.
+A field with `omitzero`, such as `creationTimestamp`, gets no null, but loses one: stored templates can have
+it, and a null that reached a controller would change the template's hash and restart its pods.
 """
 
 from collections.abc import Mapping

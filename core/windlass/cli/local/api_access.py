@@ -7,7 +7,7 @@ from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
 
 FILE = "api-access.json"
-"""Not a part of `cluster.json`, where an earlier release would reject the fields."""
+"""Not a part of `cluster.json`, where the preceding release would reject the fields."""
 
 
 @dataclass(frozen=True, slots=True)

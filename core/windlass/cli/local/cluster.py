@@ -18,7 +18,7 @@ LOOPBACK = "127.0.0.1"
 CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs", "single_process"})
 """The options for which `up` refers to `windlass restart` while the cluster runs."""
 FORMAT_VERSION = 1
-"""The version of the data directory's format. Release 0.1.0 wrote version 1 without recording it."""
+"""The version of the data directory's format. A file without one has version 1."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +143,7 @@ class LocalCluster:
 
     @staticmethod
     def is_unversioned(data_dir: DataDir) -> bool:
-        """Return whether release 0.1.0 wrote the file, which must exist."""
+        """Return whether the file, which must exist, has no format version."""
         return "version" not in json.loads(data_dir.cluster_file.read_text())
 
     @classmethod
@@ -151,7 +151,7 @@ class LocalCluster:
         ranges: dict[str, Any] = {
             name: tuple(known[name]) for name in ("cluster_cidrs", "service_cidrs", "tls_sans") if name in known
         }
-        # Release 0.1.0 recorded neither field, and its default Node address was the loopback address.
+        # A file may lack both fields. Its default Node address was then the loopback address.
         defaults = {"plugins_dirs": "", "auto_node_ip": known["node_ip"] == LOOPBACK}
         values: dict[str, Any] = {**defaults, **known, **ranges}
         return cls(**values)

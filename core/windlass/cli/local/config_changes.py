@@ -77,7 +77,7 @@ def _warn_about_labels(previous: Outline, current: Outline) -> None:
 
 
 def _recorded_outline(path: str, data_dir: DataDir) -> Outline | None:
-    """Return None unless the record is of this file. Release 0.4.0 switches files without updating it."""
+    """Return None unless the record is of this file. A stored one may be of another."""
     try:
         outline = Outline(**json.loads((data_dir.run / RECORD).read_bytes()))
     except OSError, ValueError, TypeError:

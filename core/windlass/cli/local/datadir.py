@@ -67,7 +67,7 @@ class DataDir:
 
     @property
     def single_process(self) -> Path:
-        """A marker for `up --single-process`. Earlier releases would reject another field in `cluster_file`."""
+        """A marker for `up --single-process`. It is not a field of `cluster_file`."""
         return self.root / "single-process"
 
     @property
@@ -159,7 +159,7 @@ class DataDir:
         """Return the entries created since the first `prepare`. The record of pre-existing entries comes last."""
         note = self.root / PREEXISTING
         preexisting = json.loads(note.read_text()) if note.exists() else []
-        if CORE_ENTRIES.issubset(preexisting):  # release 0.1.0 recorded the cluster's own files after `run` was deleted
+        if CORE_ENTRIES.issubset(preexisting):  # a stored note may list the cluster's own files
             preexisting = [name for name in preexisting if not any(fnmatchcase(name, own) for own in OWN_ENTRIES)]
         return sorted(
             (entry for entry in self.root.iterdir() if entry.name not in preexisting), key=lambda entry: entry == note

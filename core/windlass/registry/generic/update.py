@@ -138,7 +138,7 @@ async def modify(
 def _in_normal_form(target: Target, current: Current, proposed: Obj) -> Current:
     """Return the current object with the current defaults, so that only real changes count as changes.
 
-    An earlier release may have stored it. A spec that the update leaves as it is needs no such work.
+    It may have been stored with other defaults. A spec that the update leaves as it is needs no such work.
     """
     spec = current.obj.get("spec")
     keeps_spec = proposed.get("spec") == spec

@@ -10,7 +10,6 @@ Objects come first, each once; changes after them, in order: applying all of it 
 Reading and writing are streamed: one object is in memory at a time.
 
 The files that plugins save come last, in parts. Each part is the deletion of a key that no store has, but with a value.
-Releases up to 0.4.0 therefore restore such a backup without the files, instead of rejecting it.
 """
 
 import gzip
@@ -36,7 +35,7 @@ MAX_LINE_BYTES = 64 << 10
 COMPRESSION = 3
 SAVED_PREFIX = "windlass.dev/savedfiles/_/"
 PART_BYTES = 256 << 10
-"""Within every store's limit, which earlier releases apply to all records."""
+"""Within every store's limit for a record."""
 
 
 class Record(NamedTuple):

@@ -10,7 +10,7 @@ from windlass.store import pages
 from windlass.store.interface import Change, ChangeType, Stored
 
 FORMAT_VERSION = 2
-"""That of a file with encrypted Secrets. Any other has version 1, so that earlier releases open it."""
+"""That of a file with encrypted Secrets. Any other has version 1."""
 OBJECTS = """
 CREATE TABLE objects (
     key TEXT PRIMARY KEY NOT NULL, revision INTEGER NOT NULL, create_revision INTEGER NOT NULL, value BLOB NOT NULL
@@ -111,7 +111,7 @@ def lacks_space(error: sqlite3.Error | OSError) -> bool:
 
 
 def format_version(connection: sqlite3.Connection) -> int:
-    """Return the file's format version. Release 0.1.0 wrote version 1 without recording it."""
+    """Return the file's format version. A file without one has version 1."""
     return int(connection.execute("PRAGMA user_version").fetchone()[0]) or 1
 
 

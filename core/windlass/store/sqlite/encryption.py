@@ -19,7 +19,7 @@ CREATE TRIGGER encrypted BEFORE INSERT ON compaction BEGIN
 END;
 PRAGMA user_version = {FORMAT_VERSION};
 """
-"""The trigger stops release 0.1.0, which ignores the version but runs that INSERT whenever it opens a file."""
+"""The trigger stops a release that ignores the version, which runs that INSERT whenever it opens a file."""
 
 
 def load_key(key_file: Path) -> Cipher:

@@ -51,7 +51,7 @@ def write_lock(path: Path) -> Iterator[None]:
 def open_database(path: Path, *, verify: bool, convert: bool = False) -> sqlite3.Connection:
     """Open the file, or create it if there is no trace of it. Raises StoreUnavailableError.
 
-    `verify` reads every page. `convert` gives a file of an earlier release the layout of a new one.
+    `verify` reads every page. `convert` gives a stored file the layout of a new one.
     """
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)

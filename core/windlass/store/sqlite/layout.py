@@ -1,4 +1,4 @@
-"""Gives a file of an earlier release the layout of a new one, in which a commit writes a fraction of the bytes.
+"""Gives a stored file the layout of a new one, in which a commit writes a fraction of the bytes.
 
 Only the page size and the indexing of `objects` differ. Every release runs the same statements on both layouts, so the
 format version stays. Each step is one SQLite transaction, and the file is valid between them: after a crash, the next

@@ -41,7 +41,7 @@ class SqliteStore:
     """A store in one file.
 
     `shared`: other processes commit to the file too. `verify`: check the structure of the whole file when opening it.
-    `convert`: give a file of an earlier release the layout of a new one. `reserve`: keep space for a full disk, and
+    `convert`: give a stored file the layout of a new one. `reserve`: keep space for a full disk, and
     shrink the file, as the API server does.
     """
 

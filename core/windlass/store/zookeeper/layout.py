@@ -79,7 +79,7 @@ def encode_offset(offset: int) -> bytes:
 def decode_version(data: bytes) -> int:
     """Read the format version from it.
 
-    Release 0.1.0 wrote version 1 without recording it. Raises MalformedZnodeError.
+    A store without one has version 1. Raises MalformedZnodeError.
     """
     try:
         return int(orjson.loads(data).get("version", 1)) if data else 1

@@ -58,7 +58,7 @@ class RuntimeLayersConformance(RuntimeSubject):
                 assert await self._words_on_layer(driver, sandbox_id, name, "[ -e /data ] || echo new", 3) == ["new"]
 
     async def test_the_layer_of_a_container_that_has_started_can_be_kept(self, driver: Any) -> None:
-        """The agent does this for the containers of an earlier release."""
+        """The agent does this for containers that were running before an upgrade."""
         async with self._layer_name(driver) as name, self._running_sandbox(driver, self.sandbox()) as sandbox_id:
             container_id = await self.run(driver, sandbox_id, self.container(_WRITE))
             await self.wait_state(driver, container_id, ContainerState.EXITED)

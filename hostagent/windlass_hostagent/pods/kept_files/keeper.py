@@ -116,7 +116,7 @@ class LayerKeeper:
         return choose(pod, name, candidates, pods, running)
 
     async def note(self, pod: Obj, containers: Sequence[ContainerStatus]) -> None:
-        """Record a pod's FILES_ID, and keep the layers of containers that an earlier release has started.
+        """Record a pod's FILES_ID, and keep the layers of containers that were started without keeping them.
 
         A failure is only logged, because a full disk must not keep a pod from stopping. The next sync tries again.
         """

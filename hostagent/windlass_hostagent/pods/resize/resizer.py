@@ -71,7 +71,7 @@ class Resizer:
         stored = allocation.load(self._path) if self._path else None
         self._is_saved = stored is not None
         if stored and pod["spec"].get("resources") and "resources" not in (pod.get("status") or {}):
-            # Version 0.4.0 neither stored, reported nor resized the pod's own resources.
+            # A stored allocation may lack the pod's own resources. The status then lacks them too.
             stored.resources.setdefault(POD_LEVEL, pod["spec"]["resources"])
             self._is_saved = False
         self._allocation = stored or allocation.reported_allocation(pod)

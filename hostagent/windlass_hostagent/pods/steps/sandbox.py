@@ -105,7 +105,7 @@ def _check_support(context: AgentContext, pod: Obj, handler: str) -> None:
     runtime = f"the runtime {context.runtime_name}" + (f" with the handler {handler}" if handler else "")
     if handler in extra_runtimes(context.runtime):
         runtime = f"the runtime {handler}"
-    # A claim that no container uses gives it no device. Earlier releases stored and ran such pods.
+    # A claim that no container uses gives it no device. Stored pods can have such claims.
     uses_claims = any((container.get("resources") or {}).get("claims") for container in declared_containers(spec))
     needs_preparer = uses_claims or extended_claim_name(pod)
     if needs_preparer and context.devices.brokers.claims is None and context.runtime_name != SIMULATED:

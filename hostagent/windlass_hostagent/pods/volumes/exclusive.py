@@ -53,7 +53,7 @@ class ExclusiveVolumes:
         if uid not in users:
             await self._grants.take(use.name)
         if use.name not in self._grants.recorded:
-            # An agent or API server of an earlier release has admitted the pod. It gets its grant in the background.
+            # The volume was mounted without a grant. It gets one in the background.
             self._grants.in_use.set()
             self._queue.add(use.name)
 

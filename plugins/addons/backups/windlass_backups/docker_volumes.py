@@ -6,7 +6,7 @@ from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME, MOVE_IN, REQUES
 
 
 def request_of(claim: ObjView) -> str:
-    """Return a claim's request for a Docker volume, or ''. A claim that 0.4.0 took over has only the volume's name."""
+    """Return a claim's request for a Docker volume, or ''. A stored claim may have only the volume's name."""
     annotations = annotations_of(claim)
     if REQUEST not in annotations and DOCKER_VOLUME in annotations:
         return DockerVolumeRequest(annotations[DOCKER_VOLUME], adopts=True).to_annotation()

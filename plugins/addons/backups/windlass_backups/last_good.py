@@ -50,7 +50,7 @@ def _other_writer(backup: ObjView) -> str:
 
 
 def _is_unordered(backup: ObjView, now: datetime) -> bool:
-    """Return whether nothing shows when a backup was really taken. Release 0.3.0 recorded no sequence number."""
+    """Return whether nothing shows when a backup was really taken. A stored one may have no sequence number."""
     return "sequence" not in backup["status"] and is_future(time_of(backup), now)
 
 

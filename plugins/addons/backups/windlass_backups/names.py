@@ -76,7 +76,7 @@ HEARTBEAT_SECONDS = 30
 
 
 def schedule_of(repository: ObjView, field: str = "schedule") -> str:
-    """Return one of a repository's schedules, or '' if it has none. Releases up to 0.6.0 stored no default."""
+    """Return one of a repository's schedules, or '' if it has none. A stored one may lack the default."""
     return str(repository["spec"].get(field, DEFAULT_SCHEDULE if field == "schedule" else ""))
 
 

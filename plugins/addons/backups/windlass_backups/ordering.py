@@ -2,7 +2,7 @@
 
 A clock that was wrong for one backup would misplace it for good. So each backup gets a sequence number when it starts:
 the time in seconds, or one more than the claim's highest number if that is more. With a correct clock it agrees with
-the point in time, which replaces it in the backups of release 0.3.0.
+the point in time, which replaces it in stored backups that have none.
 """
 
 from collections.abc import Iterable, Sequence

@@ -1,6 +1,6 @@
 """Keeps an apply that does not know the images and the claims from giving a service other data.
 
-The API server converts Compose files without reading the cluster, and so does the command of an earlier release.
+The API server converts Compose files without reading the cluster.
 """
 
 from windlass import ForbiddenError, ObjView

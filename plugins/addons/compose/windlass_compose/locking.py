@@ -92,7 +92,7 @@ class ProjectLock:
                 await self._await_release(client)
 
     def _report_denial(self, error: ForbiddenError) -> None:
-        """Continue without the lock, because roles that were written for earlier releases do not grant it."""
+        """Continue without the lock, because a role that may deploy a project need not grant Leases."""
         if not self._is_denied:
             self._is_denied = True
             self._report(

@@ -166,7 +166,7 @@ def _check_job(request: AdmissionRequest, job: ObjView) -> None:
 
 
 def _warn_of_implied_sweep(request: AdmissionRequest, job: ObjView) -> None:
-    """Name the annotation if parallel pods start one by one without it. In 0.3.0, every Job was a gang."""
+    """Name the annotation if parallel pods start one by one without it."""
     spec = job.get("spec") or {}
     parallelism = spec.get("parallelism") or 1
     if min(parallelism, spec.get("completions") or parallelism) <= 1 or GANG in annotations_of(job) or is_gang(job):

@@ -115,7 +115,7 @@ def _check_priority(request: AdmissionRequest, name: str) -> None:
     namespace = _member_namespace(request)
     if namespace is None:
         return
-    # The namespaces that 0.4.0 created have no list of grants, and could use every class.
+    # A stored namespace may have no list of grants. It can then use every class until a Queue has a guarantee.
     is_restricted = PRIORITIES in annotations_of(namespace) or _has_guarantees(request)
     granted = granted_priorities(namespace)
     if not is_restricted or name in granted or _is_ordinary(request, name) or _is_exempt(request):

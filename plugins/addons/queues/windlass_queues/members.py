@@ -11,7 +11,7 @@ from windlass import ObjView
 from windlass.objects import annotations_of, labels_of
 
 MEMBER = "windlass.dev/member"
-"""A Namespace's label, "true" or "false". `windlass users add` sets it. Version 0.4.0 did not."""
+"""A Namespace's label, "true" or "false". `windlass users add` sets it."""
 PRIORITIES = "windlass.dev/priority-classes"
 """A Namespace's annotation: the PriorityClasses that it is granted, separated by spaces."""
 IMPLICIT_QUEUE = "<none>"

@@ -2,7 +2,7 @@
 
 There are two such conditions: a pod's `PodScheduled`, whose reason the scheduler sets, and the admission of a Job that
 has started in part. A Queue's status has the same facts as fields, but a tenant may not be allowed to read it, it lists
-only the first waiters, and some pods have no Queue. Release 0.4.0 reads and writes this format, so it must not change.
+only the first waiters, and some pods have no Queue. The format is stored, so it must not change.
 """
 
 import re

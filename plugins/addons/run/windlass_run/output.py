@@ -1,4 +1,4 @@
-"""Brings back the one output of a run without a launcher, such as one that version 0.4.0 has submitted."""
+"""Brings back the one output of a run without a launcher."""
 
 import os
 import tarfile

@@ -20,7 +20,7 @@ def is_unfetched(job: Obj) -> bool:
     annotations = annotations_of(job)
     if names.FETCHED in annotations:
         return False
-    # Version 0.4.0 marks a fetch only by shortening the time.
+    # A stored run may show its fetch only by the shortened time.
     is_shortened = job["spec"].get("ttlSecondsAfterFinished") == DAY_SECONDS and names.KEEP not in annotations
     has_output = names.OUTPUT in annotations and not is_shortened
     has_directory = names.DIRECTORY in annotations and names.NO_LAUNCHER not in annotations

@@ -23,7 +23,7 @@ from windlass_api.flowcontrol.defaults import AUTO_UPDATE, LEVELS, MANDATORY, SC
 from windlass_api.flowcontrol.v1 import DANGLING, LEVEL_KIND, SCHEMA_KIND
 
 RETIRED_SCHEMAS = ("endpoint-controller", "workload-leader-election")
-"""The defaults of earlier releases."""
+"""Stored defaults that are no longer created."""
 log = get_logger(__name__)
 
 
@@ -38,7 +38,7 @@ class FlowControlObjects:
     async def prepare(self) -> None:
         """Delete the retired FlowSchemas, unless a user has adopted them. Raises StoreUnavailableError.
 
-        This runs only once per start: an API server of an earlier release creates them again during an upgrade.
+        This runs once per start.
         """
         store = self._backend.store
         for name in RETIRED_SCHEMAS:

@@ -16,7 +16,7 @@ from windlass_api.manifests.applyset import APPLICATION, Identity, short_hash
 from windlass_api.manifests.origin import Origin
 
 _RECORD = re.compile(r"(\w+)\.\w*\.\w*\.([012])([01])")
-"""Only 0.4.0 fills the two fields in the middle. They stay, so that it can read the label after a downgrade."""
+"""Stored labels may have values in the two fields in the middle, which are ignored."""
 
 Objects = Mapping[Identity, Obj]
 
@@ -47,13 +47,13 @@ _SIGNIFICANCE = {
 
 @dataclass(frozen=True, slots=True)
 class Application:
-    """The value of the label `APPLICATION`. The defaults stand for an object of 0.3.0, which has none."""
+    """The value of the label `APPLICATION`. The defaults stand for a stored object that has none."""
 
     id: str = ""
     significance: int = Significance.SUPPORT
     """The highest significance among the objects in the files."""
     has_unrecorded: bool = True
-    """Whether the application was applied by 0.3.0, so that members without this label may belong to it."""
+    """Whether stored members without this label may belong to the application."""
 
     @classmethod
     def of(cls, obj: Obj) -> Application:
@@ -132,7 +132,7 @@ class Recognition:
 
     def _continues(self, name: str) -> bool:
         """Return whether the files are a later version of the application with the ID `name`."""
-        if not name:  # 0.3.0 did not record which of its other members belong together
+        if not name:  # nothing shows which of the unlabelled members belong together
             return self._has_significant_object(name)
         if self._is_certain(name):
             return True

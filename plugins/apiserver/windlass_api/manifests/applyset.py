@@ -124,7 +124,7 @@ def listed_in(parent: Obj, annotation: str) -> set[str]:
 
 
 def mark_of(set_id: str, identity: Identity, *, configured: bool) -> str:
-    """Return the value of a member's mark. 0.3.0 takes that of a configured object for a copy, and never prunes it."""
+    """Return the value of a member's mark."""
     digest = hashlib.sha256("/".join((set_id, *identity)).encode()).hexdigest()[:12]
     return f"configured-{digest}" if configured else digest
 

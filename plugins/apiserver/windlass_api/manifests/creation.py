@@ -1,7 +1,7 @@
 """Whether an apply created an object, which alone permits deleting it.
 
 The record is a label with a hash of the object's UID, so neither a copy nor a recreated object has a valid one. The UID
-is known only after the first write. An object without the record, from an interrupted apply or from 0.3.0, counts as
+is known only after the first write. A stored object without the record, as after an interrupted apply, counts as
 created only if its managed fields show that nobody else can have created it.
 """
 

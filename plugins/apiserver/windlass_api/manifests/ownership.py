@@ -123,7 +123,7 @@ class Ownership:
             return {identity for identity, obj in members.items() if not self._is_of_other_project(obj)}
         if not self.wanted:
             return self._select_without_files(members)
-        # 0.3.0 did not record the application, so its members elsewhere may be those of another one.
+        # Members without an application ID in other namespaces may be those of another application.
         return {
             identity
             for identity, obj in members.items()
@@ -138,7 +138,6 @@ class Ownership:
                 applications.setdefault(Application.of(obj).id, {})[identity] = obj
         selected = {name: objects for name, objects in applications.items() if self._matches_origin(objects)}
         if any(Application.of(obj).has_unrecorded for objects in selected.values() for obj in objects.values()):
-            # The application dates from 0.3.0, so the members without an application ID are included.
             selected[""] = applications.get("", {})
         return {identity for objects in selected.values() for identity in objects}
 
@@ -179,7 +178,6 @@ class Ownership:
         recorded = Application.of(obj).id
         if recorded:
             return recorded == self._application.id
-        # 0.3.0 applied the object, and recorded no application.
         return self._application.has_unrecorded and not (self._origin.other_project(obj) and MARK in labels_of(obj))
 
     def labels(self, identity: Identity, *, configured: bool) -> dict[str, str]:

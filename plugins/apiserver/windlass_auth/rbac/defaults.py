@@ -193,7 +193,7 @@ def default_policy() -> Iterator[tuple[str, Obj]]:
 
 
 def former_metrics_reader() -> Obj:
-    """Return the role that earlier releases created under a name that belongs to metrics add-ons."""
+    """Return the retired default role whose name belongs to metrics add-ons."""
     return _role("system:aggregated-metrics-reader", *PARTS[METRICS_READER])
 
 

@@ -1,7 +1,6 @@
-"""Deletes the default objects that earlier releases created and this one does not, unless a user has adopted them.
+"""Deletes the stored default objects that are no longer created, unless a user has adopted them.
 
-It runs once per start. An API server of an earlier release creates them again, and must not be fought during an
-upgrade.
+It runs once per start.
 """
 
 from contextlib import suppress
@@ -22,7 +21,7 @@ log = get_logger(__name__)
 
 
 class RetiredRoles(StartupController):
-    """The default roles of earlier releases."""
+    """The default roles that are no longer created."""
 
     async def prepare(self) -> None:
         """Delete the unused ones."""

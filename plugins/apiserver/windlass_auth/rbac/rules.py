@@ -58,7 +58,7 @@ class RuleSet:
         """Return whether the verb `*` stands for a verb in these rules.
 
         Unlike in Kubernetes, `impersonate:MODE` must be named, unless the rules allow everything. Otherwise, a role
-        that was written for an earlier release would let its holders act as other users after an upgrade.
+        that is stored with the verb `*` would let its holders act as other users after an upgrade.
         """
         if not verb.startswith(CONSTRAINED_IMPERSONATION):
             return True

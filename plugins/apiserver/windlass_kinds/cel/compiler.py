@@ -1,7 +1,7 @@
 """Compile syntax trees to closures.
 
 The closures choose overloads by the types of their values, so they do not need a successful type check. An expression
-that an earlier release stored keeps working even if it would be rejected today.
+that is stored keeps working even if it would be rejected today.
 """
 
 from collections.abc import Callable, Mapping, Sequence

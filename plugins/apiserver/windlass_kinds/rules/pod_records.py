@@ -1,8 +1,8 @@
 """The lists of pods that a ReplicaSet remembers after their deletion: those that started, completed or were lost.
 
 Kubernetes' status has no field for them, so each list is a condition. Its `message` is a stored format and never a
-sentence: pod names, separated by spaces. Release 0.4.0 reads and writes the same format. If the lists moved, its
-manager would run completed pods again, during an upgrade or after going back.
+sentence: pod names, separated by spaces. If the lists moved, the manager of the preceding release would run completed
+pods again, during an upgrade or after going back.
 """
 
 from collections.abc import Sequence

@@ -52,7 +52,7 @@ class DaemonLog:
         except ApiError as error:
             if error.code == 404 and error.message.endswith("404 Not Found"):
                 raise WindlassError(
-                    f"node {self._daemon.node} serves no logs: its host agent is from an earlier release, or has no "
+                    f"node {self._daemon.node} serves no logs: its host agent has no "
                     "--daemon-logs; read logs/ in that machine's data directory"
                 ) from error
             if not self._follow or self._offset is None or error.code < 500:

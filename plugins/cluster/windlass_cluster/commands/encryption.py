@@ -23,7 +23,7 @@ from windlass_cluster.store.access import StoreAccess
 
 
 @click.command("encrypt-secrets")
-@click.option("--undo", is_flag=True, help="Decrypt them, so that an earlier release can open the store.")
+@click.option("--undo", is_flag=True, help="Decrypt them, so that the store opens without its key.")
 @data_dir_option
 def encrypt_secrets(data_dir: DataDir, *, undo: bool) -> None:
     """Encrypt the Secrets in the SQLite store, as a new cluster does. Pods keep running.

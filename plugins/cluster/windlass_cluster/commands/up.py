@@ -270,7 +270,7 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
 
 
 def _reject_unrequested_simulation(cluster: Cluster) -> None:
-    """Raise ConfigError for a cluster whose runtime an earlier release chose for lack of privileges."""
+    """Raise ConfigError for a cluster that was stored with `hollow` as its automatic runtime."""
     if cluster.runtime != "hollow" or not cluster.auto_runtime:
         return
     command = "sudo windlass join" if cluster.joined else "sudo windlass up --runtime auto"

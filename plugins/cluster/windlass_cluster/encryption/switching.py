@@ -27,7 +27,7 @@ CONFIG_MAPS = f"{NAMESPACE_PATH}/configmaps"
 SSH_PORT = 22
 STAGE_SECONDS = 45.0
 POLL_SECONDS = 0.2
-SILENT = "its agent does not respond; it needs Windlass 0.4.0 or later, as root and with the network driver bridge"
+SILENT = "its agent does not respond; it must run as root and with the network driver bridge"
 
 
 def check_possible(cluster: Cluster, *, encrypts: bool) -> None:
@@ -110,9 +110,7 @@ class Switch:
                 name = node["metadata"]["name"]
                 if annotations_of(node).get(SETTING, "") != text:  # admission copies it at any write
                     self._call("PATCH", f"/api/v1/nodes/{name}", {}, missing_ok=True)
-                    problems[name] = (
-                        "the API server needs Windlass 0.4.0 or later, with the plugin windlass-network-wireguard"
-                    )
+                    problems[name] = "the API server needs the plugin windlass-network-wireguard"
                 elif is_ready(node):
                     problem = _problem_of(node, text, needs_tunnels=needs_tunnels)
                     if problem:

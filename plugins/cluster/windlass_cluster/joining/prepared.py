@@ -145,7 +145,7 @@ class Prepared:
 
 
 def check_prepared_ca(data_dir: DataDir) -> Finding | None:
-    """Return a warning if an earlier release has made the prepared key the CA's, and it still is."""
+    """Return a warning if the prepared key is also the CA's."""
     prepared_hash = read_or_empty(data_dir.root / INSTALLED_CA)
     if not prepared_hash or prepared_hash not in known_authorities(data_dir):
         return None

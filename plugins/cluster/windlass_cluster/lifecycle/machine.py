@@ -1,6 +1,6 @@
 """What a worker remembers about the machine on which it last ran. A copy of its disk has the original's record.
 
-This is not in `cluster.json`, because earlier releases reject unknown fields there.
+This is not in `cluster.json`, because the preceding release rejects unknown fields there.
 """
 
 import json
@@ -23,7 +23,7 @@ MACHINE_FILE = "machine.json"
 class Machine:
     """`host_name` and `machine_id` move with the disk. `uuid` and `mac` stay with the hardware, and are '' if unknown.
 
-    `follows_address`: `join` chose the Node address. None if an earlier release has joined, which did not record that.
+    `follows_address`: `join` chose the Node address. None if that was not recorded.
     `is_copy`: this machine has seen another one run its Node.
     """
 

@@ -1,6 +1,6 @@
 """The process table of a cluster that can be upgraded, and whose servers may share a process.
 
-A shared process is recorded as `apiserver`, which is all that the supervisor and earlier releases know of it. Commands
+A shared process is recorded as `apiserver`, which is all that the supervisor knows of it. Commands
 see a record for each of its servers, all with the same pid. Stopping any of them stops the process, and leaves an
 ordinary record for each.
 """
@@ -22,7 +22,7 @@ GUESTS = ("manager", "hostagent")
 
 
 class ProcessTable(table.ProcessTable):
-    """Starts the supervisor under a name that earlier releases have too."""
+    """Starts the supervisor under the name that a running supervisor's shell has."""
 
     SUPERVISOR_MODULE = "windlass_cluster.processes.supervisor"
 

@@ -51,7 +51,7 @@ class Wheel:
         return {"filename": self.path.name, "sha256": self.sha256, "size": self.path.stat().st_size}
 
     def locked_libraries(self) -> list[Requirement]:
-        """Return the versions that a release of Windlass was tested with. Other wheels, and 0.4.0's, have none."""
+        """Return the versions that a release of Windlass was tested with. Other wheels have none."""
         with zipfile.ZipFile(self.path) as archive:
             if LOCK_FILE not in archive.namelist():
                 return []

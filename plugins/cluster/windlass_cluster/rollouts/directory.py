@@ -43,7 +43,7 @@ class RolloutDir:
 
     @property
     def default(self) -> Default:
-        """The recorded default. A data directory of an earlier release has none."""
+        """The recorded default. A data directory may have none."""
         with suppress(FileNotFoundError, ValueError):
             return Default(self.data_dir.rollout_default.read_text())
         return Default.REJECT

@@ -12,7 +12,7 @@ PLUGINS = "plugins"
 """The kind of step that changes the cluster's plugins."""
 SETTLE_SECONDS = 10
 LEFT = "it has left the cluster"
-"""The message of a worker that is `OFF` because its Nodes were deleted. Earlier releases cannot read a new state."""
+"""The message of a worker that is `OFF` because its Nodes were deleted. The preceding release knows no other state."""
 PLAIN_WORD = r"\w[\w.+!-]*"
 
 

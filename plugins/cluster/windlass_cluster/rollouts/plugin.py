@@ -38,10 +38,7 @@ def register_commit_wrappers() -> Sequence[ServerRegistration[Any]]:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Register the section `windlass-cluster`.
-
-    Earlier releases ignore it, but would reject a section with this plugin's name.
-    """
+    """Register the section `windlass-cluster`."""
     from marshmallow import Schema, fields  # noqa: PLC0415
 
     class ClusterSchema(Schema):

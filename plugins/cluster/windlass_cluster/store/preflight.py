@@ -19,7 +19,7 @@ NEW_STORE_SECONDS = 10.0
 
 
 def store_marker(data_dir: DataDir, url: str) -> StoreMarker:
-    """Return a store's marker. Release 0.1.0 wrote none, so first mark the store of a cluster that it has run."""
+    """Return a store's marker. An unversioned data directory has none, so first mark a store that has run."""
     known = Cluster.load(data_dir)
     has_run = (data_dir.logs / "apiserver.log").exists() or any(data_dir.root.glob("agent/*"))
     if known is not None and has_run and Cluster.is_unversioned(data_dir):

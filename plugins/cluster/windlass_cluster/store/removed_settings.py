@@ -1,4 +1,4 @@
-"""The settings that a backup of an earlier release may have, and with which the cluster would not start."""
+"""The settings that a stored backup may have, and with which the cluster would not start."""
 
 import tomllib
 from copy import deepcopy

@@ -34,7 +34,7 @@ def by_age(replica_sets: Iterable[Obj]) -> list[Obj]:
 def find_new(deployment: Mapping[str, Any], replica_sets: Iterable[Obj]) -> Obj | None:
     """Return the ReplicaSet with the Deployment's template, or None.
 
-    Several match if an earlier release treated their templates as different. The most recently rolled out one wins.
+    Several stored ones can have equivalent templates. The most recently rolled out one wins.
     """
     wanted = deployment["spec"]["template"]
     templates = [(rs, rs["spec"].get("template") or {}) for rs in by_age(replica_sets)]

@@ -135,7 +135,7 @@ class IsolationController(KeyedController):
         return None
 
     async def _adopt(self, name: str) -> None:
-        """Give the present default to a namespace that `users add` of an earlier release gave to a user."""
+        """Give the default to a user's namespace that was stored without the label."""
         # Not from the caches: `users add` sets the label before the binding, and removes it after the binding.
         labels = labels_of(await self._client.get(NAMESPACES, name))
         is_created = CREATED_FOR in labels

@@ -140,7 +140,7 @@ class RemoteStorageController(KeyedController):
         return None
 
     async def _follow_source(self, content: Obj) -> bool:
-        """Give a content its volume's node, and return True, if it is not taken yet or is from an earlier release."""
+        """Give a content its volume's node, and return True, if it is not taken yet or has local data."""
         sources = self._volumes.by_index(HANDLE_INDEX, _source_handle(content)[0])
         if not sources or (has_remote_data(content) and (content.get("status") or {}).get("snapshotHandle")):
             return False

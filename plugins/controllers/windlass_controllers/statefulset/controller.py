@@ -91,7 +91,7 @@ class StatefulSetController(WorkloadController):
         return create_error or delete_error
 
     async def _relabel(self, key: str, stateful_set: Obj, pods: list[Obj], deleted: list[Obj]) -> None:
-        """Give pods that an older release labelled with a hash their revision's name. They keep running."""
+        """Give pods that are labelled with a hash their revision's name. They keep running."""
         names = {hash_of(revision): revision_label(revision) for revision in self._history.of(stateful_set)}
         async for pod in each(pods, POD_COST):
             metadata = pod["metadata"]

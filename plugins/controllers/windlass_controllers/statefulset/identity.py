@@ -41,7 +41,7 @@ def revision_label(revision: Mapping[str, Any]) -> str:
 
 
 def has_revision(pod: Mapping[str, Any], revision: Mapping[str, Any]) -> bool:
-    """Return whether a pod was created from a revision. Older releases labelled pods with the hash alone."""
+    """Return whether a pod was created from a revision. A stored pod's label may be the hash alone."""
     return labels_of(pod).get(HASH_LABEL) in (revision["metadata"]["name"], hash_of(revision))
 
 

@@ -8,7 +8,7 @@ A content is served by its node, or by a CSI driver's sidecar csi-snapshotter. B
 has the annotation `BEING_DELETED`, and then remove the content's finalizer.
 
 A snapshot has a finalizer only while a claim waits to be restored from it. Kubernetes' controller adds permanent ones,
-which release 0.2.0 would never remove. The source claim is kept by `storageprotection`.
+which block deletions where it does not run. The source claim is kept by `storageprotection`.
 """
 
 import re

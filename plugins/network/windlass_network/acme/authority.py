@@ -78,7 +78,7 @@ class Authority:
     @property
     def identity(self) -> tuple[str, ...]:
         """The settings after whose change a failed order is retried at once."""
-        # Without a binding it is that of 0.2.0, which named the stored histories after it.
+        # Stored histories are named after this value, so it must not change without a binding.
         binding = (self.eab_key_id, self.eab_hmac_key_file) if self.eab_key_id else ()
         return self.directory, self.email, self.ca_file, *binding
 

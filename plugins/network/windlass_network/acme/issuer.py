@@ -92,7 +92,7 @@ class Issuer:
         if renewal is None or renewal <= self._clock.now():
             return renewal
         fingerprint = secrets.fingerprint(secret)
-        if history.fingerprint != fingerprint:  # a new certificate, or one that 0.2.0 stored
+        if history.fingerprint != fingerprint:  # a new certificate, or a history that was stored without one
             keep_until = max(history.keep_until, renewal + WEEK)
             await self._write_history(request, replace(history, fingerprint=fingerprint, keep_until=keep_until))
         suggested = await self._advice.suggested_time(request.secret, read_certificate(secret).chain)

@@ -27,7 +27,7 @@ from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
 
-# The type and metric of the routes that earlier releases added for the cluster's ranges.
+# The type and metric of the routes for the cluster's ranges that a host may still have.
 UNREACHABLE = 7
 UNREACHABLE_METRIC = 4_278_198_272
 

@@ -17,7 +17,7 @@ from windlass_network.netlink import MISSING, ignoring
 from windlass_network.wireguard.plan import Member
 
 PROTOCOL = 89
-"""It marks these routes as Windlass's. Until 0.4.0, the rules had it too."""
+"""It marks these routes as Windlass's. A host's existing rules may have it too."""
 KERNEL_PROTOCOL = 2
 """The rules have it, because systemd-networkd deletes those of any other protocol whenever it configures a link.
 
@@ -130,7 +130,7 @@ def plan_rules(
 
 
 def sync_rules(netlink: Any, wanted: Sequence[Rule]) -> None:
-    """Install exactly these rules. Those of an earlier release stay until their replacements exist."""
+    """Install exactly these rules. Outdated ones stay until their replacements exist."""
     messages = [message for family in FAMILIES.values() for message in netlink.get_rules(family)]
     present = _own_rules(messages, KERNEL_PROTOCOL)
     _delete_rules(netlink, present - set(wanted), KERNEL_PROTOCOL)

@@ -65,7 +65,7 @@ def register_runtimes() -> Sequence[DriverRegistration]:
 
 
 def _prerequisites(_context: PrerequisitesContext) -> Prerequisites:
-    # `auto` never chooses this runtime, but an upgraded cluster may still run with an earlier release's choice.
+    # `auto` never chooses this runtime, but a cluster may have been stored with that choice.
     warning = "no other runtime was usable at the first start, so containers are only simulated"
     missing = lacking(Ability.CONTAINERS)
     if missing:

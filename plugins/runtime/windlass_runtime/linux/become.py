@@ -72,7 +72,7 @@ def become(config: Config, argv: Sequence[str], before_exec: Callable[[], None] 
     with contextlib.suppress(OSError):
         _enter_directory(config["working_dir"])
         entered = True
-    can_switch = config.get("can_switch_user", os.geteuid() == 0)  # a record of 0.4.0 or earlier lacks the key
+    can_switch = config.get("can_switch_user", os.geteuid() == 0)  # a stored record may lack the key
     if isolated or (can_switch and config.get("user")):
         _change_user(who, config["capabilities"] if isolated else None)
     die_with_parent()  # only now, because a change of user clears the parent-death signal

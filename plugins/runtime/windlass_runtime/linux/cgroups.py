@@ -20,7 +20,7 @@ MIN_SHARES = 2
 MAX_SHARES = 262_144
 V1_CONTROLLERS = ("cpu", "cpuacct", "memory", "pids", "devices", "blkio", "freezer")
 ADDED_LATER = ("blkio", "freezer")
-"""The version 1 hierarchies in which a container of an earlier release may have no group."""
+"""The version 1 hierarchies in which a container that runs across an upgrade may have no group."""
 TRACKING = "pids"
 """The version 1 hierarchy by which processes are found and killed."""
 V2_CONTROLLERS = ("cpu", "io", "memory", "pids")

@@ -39,7 +39,7 @@ def _has_condition(pod: PodInfo, reason: str, message: str) -> bool:
 
 
 def _generation(pod: PodInfo) -> int | None:
-    """Return the pod's generation. A pod that an earlier release stored may have none."""
+    """Return the pod's generation. A stored pod may have none."""
     generation: int | None = pod.obj["metadata"].get("generation")
     return generation
 

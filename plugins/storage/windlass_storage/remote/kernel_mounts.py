@@ -51,7 +51,7 @@ class KernelService:
         was_mounted = bool(mounts.mounted_kind(staging.path))
         if was_mounted:
             if self._is_usable(staging):
-                self._save_address(staging)  # an earlier release has not
+                self._save_address(staging)  # an existing mount may have none
                 return False
             # A handle is also stale while its export is withdrawn. Keep it until a new mount would work.
             self.call("data_of", staging.name)

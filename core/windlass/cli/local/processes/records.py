@@ -97,7 +97,7 @@ class ProcessRecord:
 
     @property
     def running(self) -> bool:
-        """Whether the recorded process still runs. Release 0.1.0 recorded no boot id."""
+        """Whether the recorded process still runs. A record may have no boot id."""
         return (
             self.start_ticks != 0
             and self.boot_id in ("", current_boot_id())

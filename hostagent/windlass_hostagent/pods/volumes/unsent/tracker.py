@@ -143,7 +143,7 @@ class UnsentTracker:
 
     def _read_records(self) -> list[Use]:
         found = {use.name: use for use in map(read_use, self._folder.glob("[!.]*")) if use is not None}
-        for use in self._uses.staged():  # an earlier release has recorded none
+        for use in self._uses.staged():  # a staged volume may have no record
             if use.name not in found and self._has_write_cache(use):
                 found[use.name] = use
                 try:

@@ -65,5 +65,5 @@ async def _wait(client: Client, volume_name: str) -> str | None:
         if problem and problem != MOVING:
             return problem
         if not is_ready(node) or (not problem and time.monotonic() > deadline):
-            return f"node {node['metadata']['name']} has not responded; it may be down, or run an earlier release"
+            return f"node {node['metadata']['name']} has not responded; it may be down"
         await asyncio.sleep(session.POLL_SECONDS)

@@ -29,7 +29,7 @@ class Footprint:
 
     @classmethod
     def from_tag(cls, value: str) -> Footprint | None:
-        """Parse a tag. Return None for a backup of release 0.3.0, which has none."""
+        """Parse a tag. Return None for a backup that has none."""
         try:
             full_bytes, sparse_bytes, inodes = map(int, value.split("/"))
         except ValueError:

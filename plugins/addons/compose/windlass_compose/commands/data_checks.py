@@ -18,7 +18,7 @@ from windlass_compose.status import Service
 def check_unsaved(target: Target, services: Sequence[Service]) -> None:
     """Raise WindlassError if removing the containers of these services would lose data.
 
-    0.3.0 gave no claim to an image's VOLUME.
+    A stored workload may have no claim for its image's VOLUME.
     """
     running = (service for service in services if service.state == "running")
     unknown = [

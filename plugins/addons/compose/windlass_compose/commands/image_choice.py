@@ -114,7 +114,7 @@ class _Chooser:
             self.choice.pulled.append(name)
 
     async def _take_unnamed(self, name: str, image: str) -> bool:
-        """Take the build of an earlier release, which recorded no name. Docker has those that it built itself."""
+        """Take a stored build that has no name. Docker has those that it built itself."""
         if self.node and needs_docker(self.project.model["services"][name]["build"]):
             return False
         last = await last_build(self.catalog.client, self.catalog.namespace, name)

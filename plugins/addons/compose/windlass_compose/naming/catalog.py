@@ -93,7 +93,7 @@ class Catalog:
         return [image for image in self.images if image.tag == tag]
 
     def has_name(self, image: Stored) -> bool:
-        """Return whether an image has any name. A build of 0.4.0 or earlier has none."""
+        """Return whether an image has any name. A stored build may have none."""
         return any(other.reference == image.reference and other.tag.startswith(NAME_PREFIX) for other in self.images)
 
     async def find(self, name: str, *, is_local: bool = True) -> Stored | None:

@@ -23,7 +23,7 @@ def _supersedes(new: Obj, old: Obj) -> bool:
     if new_sequence or old_sequence:
         return new_sequence > old_sequence
     # A conversion in the API server cannot read the cluster, and so records no `REPLACES`. Age decides then, except
-    # between the different kinds that an earlier release left behind, any of which may be in use.
+    # between stored workloads of different kinds without a revision, any of which may be in use.
     is_comparable = REVISION in annotations_of(new) or (new["kind"] == old["kind"] and GATE in annotations_of(new))
     return is_comparable and service_of(new) == service_of(old) and _rank(new) > _rank(old)
 

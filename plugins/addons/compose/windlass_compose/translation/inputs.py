@@ -98,9 +98,9 @@ class Storage:
 
     - `node`, `path`: the place of a real path. Without a node, it is on that of the project's anchor claim.
     - `digest`: the content of a real path that is configuration, so that a change redeploys its readers.
-    - `is_legacy`: a copy that 0.3.0 made, which everybody can read and nobody can write.
+    - `is_legacy`: a copy from before storage was recorded, which everybody can read and nobody can write.
     - `was_writable`: a service could write to the real path, so it may have data.
-    - `deployed_files`: the digest of a writable real path's files when it was first mounted. 0.4.0 recorded none.
+    - `deployed_files`: the digest of a writable real path's files when it was first mounted. It may be missing.
     - `behind_link`: where the real path was at the last apply, if the project was reached through a link.
     - `release`: changes when the real path follows the project, which redeploys its readers.
     - `has_spare`: the node mounts a copy while the real path is missing.

@@ -28,7 +28,7 @@ def add_label_option(draft: Draft, context: Obj, option: str) -> None:
     if draft.edition < Edition.V0_5:
         draft.warn("security_opt", f"label={option} {NOT_YET}")
     elif draft.project.facts.limits_labels and _exceeds_baseline(key, value):
-        # Earlier releases ran such a service without the option, and its pods would now be rejected.
+        # With the option, the service's pods would be rejected.
         draft.warn("security_opt", f"label={option} has no effect, because the namespace's Pod Security forbids it")
     elif option == "disable":
         context.setdefault("seLinuxOptions", {})["type"] = UNCONFINED_TYPE

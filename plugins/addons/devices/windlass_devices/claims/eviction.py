@@ -88,7 +88,7 @@ class TaintEviction:
             if claim is None or not references.is_reserved_for(claim, pod["metadata"]["uid"]):
                 continue
             for result in results_of(allocation_of(claim)):
-                # 0.4.0 did not copy a request's tolerations to its results.
+                # A stored result may lack its request's tolerations.
                 yield {"tolerations": references.request_of(claim, result["request"]).get("tolerations"), **result}
 
     def _taints_of(self, key: str) -> Iterator[ObjView]:

@@ -19,7 +19,7 @@ def default_command(
 ) -> list[str]:
     """Return the chosen script, the Procfile's process, the project's console script, its main module, or nothing.
 
-    A console script that only the `built` project has comes last, since earlier releases ran the main module.
+    A console script that only the `built` project has comes last, so that building it does not change the command.
     """
     if project.script:
         return ["python", project.script]

@@ -64,7 +64,7 @@ def validate_definition(obj: Part, excused: Collection[str] = ()) -> list[FieldE
 
 
 def costly_expressions_of(stored: Part) -> set[str]:
-    """Return the CEL expressions of a stored definition that exceed the cost limits. Earlier releases had no limits."""
+    """Return the CEL expressions of a stored definition that exceed the cost limits."""
     schemas = [version["schema"]["openAPIV3Schema"] for version in stored["spec"]["versions"]]
     if not any(map(has_rules, schemas)):
         return set()

@@ -207,7 +207,7 @@ class StatefulSetBehaviour(WorkloadStrategy):
     def inheritable(self, found: list[FieldError], obj: Obj) -> list[FieldError]:  # noqa: ARG002
         """Pass on only the errors that its pods could have.
 
-        Earlier releases stored any template, and left its checks to the pods.
+        A stored template may be invalid.
         """
         return [
             *validate_pod_annotations(value_at(obj, "spec.template"), "spec.template.metadata.annotations"),

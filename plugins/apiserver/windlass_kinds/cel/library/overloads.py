@@ -25,7 +25,7 @@ class Use(Enum):
     DYNAMIC = auto()
     """The type checker does not know it, so a new expression can only reach it with a value of the type `dyn`."""
     LEGACY = auto()
-    """Only in an expression with a type error, which an earlier release has stored."""
+    """Only in a stored expression with a type error."""
 
 
 class Overload(NamedTuple):

@@ -1,6 +1,6 @@
 """IPAddresses, which are stored as the allocator's reservations of cluster IPs.
 
-A reservation has only a name, a creation time and an `owner`, as in earlier releases. The rest of its IPAddress is
+A reservation has only a name, a creation time and an `owner`. The rest of its IPAddress is
 derived when it is read, so a Service costs no additional write. In turn, an IPAddress that a client creates is a
 reservation: no Service gets that address.
 """

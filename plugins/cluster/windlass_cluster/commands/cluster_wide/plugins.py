@@ -209,7 +209,7 @@ def _check_machines(connection: Connection) -> list[Machine]:
                 "no machine responds. Rollouts need machines that `windlass up` or `join` of this release started; "
                 "run `windlass status` on a control plane"
             )
-        raise RolloutError(f"no machine accepts rollouts, as after an upgrade from 0.2.0. On each machine, {OPT_IN}")
+        raise RolloutError(f"no machine accepts rollouts. On each machine, {OPT_IN}")
     for machine in machines:
         if not machine.is_live:
             output.warn(f"{machine.name} does not respond; it catches up when it is back and runs this release")

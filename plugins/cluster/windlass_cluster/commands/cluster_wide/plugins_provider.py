@@ -33,7 +33,7 @@ def command(name: str) -> click.Command:
 def add_to_inventory(inventory: list[Obj], data_dir: DataDir, kubeconfig: Path | None) -> tuple[list[str], list[str]]:
     """Give each of the cluster's plugins an entry with `status.cluster`. Return the lines and warnings to print."""
     overview = None
-    with suppress(WindlassError, OSError):  # an earlier release or no administrator; `list` reports a lost connection
+    with suppress(WindlassError, OSError):  # no rollouts or no administrator; `list` reports a lost connection
         overview = read_cluster(data_dir, kubeconfig, _read)
     if overview is None:
         return [], []

@@ -13,7 +13,7 @@ PLACEHOLDER = f"{CERTIFICATES}/placeholder"
 ACCESS_LOG = "access.log"
 
 WORKING_DIRECTORY = "passwords"
-"""Below the prefix. The name must stay, because it identifies an nginx that an earlier release has started."""
+"""Below the prefix. The name must stay, because it identifies an nginx that runs across an upgrade."""
 AS_WORKER = "/proc/self/cwd"
 """The working directory, for directives that would resolve a relative path against the prefix."""
 ENDPOINTS = "endpoints"

@@ -95,7 +95,7 @@ class Layers:
     def count(self, identifier: str, budget: Budget) -> None:
         """Include an existing layer in a budget. Raises ArchiveError."""
         record = read_json(self.directory / f"{identifier}.json") or {}
-        # Version 0.2.0 recorded only the size.
+        # A stored record may have only the size.
         budget.include(record.get("used_bytes", record.get("size", 0)), record.get("entries", 0))
 
     def add(self, ids: Sequence[str], diff_id: str, tar: BoundedReader, budget: Budget) -> None:
@@ -167,7 +167,7 @@ def discard(path: Path) -> None:
             sys_.unmount(str(path / "merged"))
         try:
             remove_tree(path)
-        except (OSError, RecursionError) as error:  # version 0.2.0 accepted trees of any depth
+        except (OSError, RecursionError) as error:  # a stored tree may have any depth
             log.warning("image_files_not_removed", path=str(path), error=str(error))
     else:
         path.unlink(missing_ok=True)

@@ -284,7 +284,7 @@ def _named(archive: ImageArchive, images: Iterable[ArchivedImage]) -> Iterator[t
 
 
 def _with_config(image: LocalImage, config: Any) -> LocalImage:
-    """Add a stored configuration. Version 0.2.0 and administrators wrote it without checking its keys and types."""
+    """Add a stored configuration. Its keys and types may be wrong, as after an edit."""
     try:
         return replace(image, config=go_json.decode(json.dumps(config), documents.DEFAULTS))
     except ValueError as error:

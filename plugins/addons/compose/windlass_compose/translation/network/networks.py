@@ -111,7 +111,7 @@ def _join(draft: Draft, network: Network) -> list[Obj]:
     draft.labels.update(label)
     if network.is_external:
         return [{"namespaceSelector": {}, **members}]
-    by_key = {NETWORK_PREFIX + object_name(network.key): "true"}  # the pods of 0.3.0 have only this one
+    by_key = {NETWORK_PREFIX + object_name(network.key): "true"}  # stored pods may have only this one
     draft.labels.update(by_key)
     elsewhere = [{"namespaceSelector": {"matchLabels": label}, **members}] if network.leaves_namespace else []
     return [{"podSelector": {"matchLabels": by_key}}, members, *elsewhere]

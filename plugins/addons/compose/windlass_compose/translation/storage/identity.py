@@ -1,6 +1,6 @@
 """Finds the claim of a volume. As in Compose, a volume is its name: `name`, or else PROJECT_KEY.
 
-A claim records that name, because its own is shorter and may fit several volumes. One from 0.4.0 or before has no
+A claim records that name, because its own is shorter and may fit several volumes. A stored one may have no
 record.
 """
 

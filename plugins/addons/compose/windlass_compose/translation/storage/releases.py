@@ -78,7 +78,7 @@ def _written_paths(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
     yield from (
         storage.path for storage in project.storage.values() if storage.kind is Kind.NODE and storage.was_writable
     )
-    for mount, volume in mounts_of(project.facts.deployed.workloads):  # 0.4.0 did not record it
+    for mount, volume in mounts_of(project.facts.deployed.workloads):  # a stored record may lack it
         if "hostPath" in volume and not mount.get("readOnly"):
             yield volume["hostPath"]["path"]
 

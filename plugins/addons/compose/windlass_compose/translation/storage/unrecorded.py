@@ -1,4 +1,4 @@
-"""Recovers the storage of a project from 0.3.0, which kept no record, from its workloads and claims.
+"""Recovers the storage of a project that has no record of it, from its workloads and claims.
 
 That release copied a project path that had files, and gave any other a directory in the project's claim.
 """

@@ -147,7 +147,7 @@ class DraDrivers(NoDevices):
             try:
                 claim = await self._read_claim(pod, entry)
             except _NotReservedError:
-                # Earlier releases ran pods whose claims no container uses, and allocated nothing for them.
+                # A running pod may have an unallocated claim that no container uses.
                 if entry["name"] in used:
                     raise
                 continue

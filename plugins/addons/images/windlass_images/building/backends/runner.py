@@ -34,7 +34,7 @@ PROGRAM = f"{OWN_DIRECTORY}/frontend.py"
 PROGRAM_FILES = ("frontend.py", "readings.py")
 PROGRAM_VERSION = "sha256:387dc707a1e70f137a1840df9db502a279f7f3c01a5b10247afee07f735eef00"
 """Part of the cache key. Change it when those files would give another result, and only then: every user's backends run
-again, and may give new image digests. Any new text will do. This one is the key of 0.5.0, a digest of its program."""
+again, and may give new image digests. Any new text will do."""
 CONFIGURATION = ("pyproject.toml", "setup.py", "setup.cfg")
 DESCRIPTIONS = re.compile(r"(README|LICEN[CS]E|CHANGE(S|LOG))(\.(md|rst|txt))?")
 """Backends read these, and a `.dockerignore` often lists them."""

@@ -1,7 +1,7 @@
 """Drop the pod fields whose feature gates are off by default in Kubernetes.
 
 As in Kubernetes, an update keeps a field that the stored object uses. Objects that a workload controller creates keep
-the fields that earlier releases stored, because they must equal the stored template.
+the fields that a stored template can have, because they must equal it.
 """
 
 from collections.abc import Iterator

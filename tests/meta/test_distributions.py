@@ -8,6 +8,7 @@ from importlib import metadata
 import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
+from setuptools.config.expand import find_packages
 
 from tests.support.addons import ADDONS, NAMES, packages_of, project_of
 from tests.support.repository import ROOT
@@ -80,3 +81,14 @@ def test_every_addon_has_a_project_and_a_readme():
 def test_the_root_packages_exactly_the_built_in_addons(name):
     folders = project_of(ROOT)["tool"]["setuptools"]["packages"]["find"]["where"]
     assert (f"plugins/addons/{name}" in folders) == settings_of(project_of(ADDONS / name)).get("built-in", True)
+
+
+def test_bytecode_that_git_leaves_behind_does_not_hide_a_moved_package(tmp_path):
+    (tmp_path / "plugins/runtime/windlass_oci/__pycache__").mkdir(parents=True)
+    (tmp_path / "hostagent/windlass_oci").mkdir(parents=True)
+    (tmp_path / "hostagent/windlass_oci/__init__.py").touch()
+    folders = {}
+    find_packages(
+        **project_of(ROOT)["tool"]["setuptools"]["packages"]["find"], fill_package_dir=folders, root_dir=tmp_path
+    )
+    assert folders == {"windlass_oci": "hostagent/windlass_oci"}

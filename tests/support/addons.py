@@ -23,7 +23,7 @@ def project_of(folder):
 
 
 def packages_of(folder):
-    return [path for path in sorted(folder.glob("windlass*")) if path.is_dir() and path.suffix != ".egg-info"]
+    return sorted(path.parent for path in folder.glob("windlass*/__init__.py"))
 
 
 def build_wheel(name, directory):

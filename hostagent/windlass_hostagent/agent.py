@@ -84,6 +84,7 @@ from windlass_hostagent.presence.keeper import PresenceKeeper
 from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.hollow import HollowProvisioner
 from windlass_hostagent.provisioning.provisioner import Provisioner, node_labels, provisioners_of
+from windlass_hostagent.provisioning.users import PodUsers
 from windlass_hostagent.server.access import Access
 from windlass_hostagent.server.app import build_app
 from windlass_hostagent.server.https import make_config, serve
@@ -96,6 +97,7 @@ from windlass_hostagent.shutdown.triggers import halt_when_needed
 from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics, VolumeCounts
+from windlass_hostagent.workers.node import AgentNode
 from windlass_hostagent.workers.runner import WorkerRunner
 from windlass_hostlib.following import NodeAccess, NodeFollowing
 from windlass_hostlib.host_access import AccessControlling, HostListening
@@ -103,6 +105,7 @@ from windlass_hostlib.node_claims import own_claim
 from windlass_hostlib.presence import PresenceProviding
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
+from windlass_hostlib.volume_users import UserPausing
 
 RUNTIME_TIMEOUT_SECONDS = 15.0
 """Generous, because a runtime that starts hundreds of pods is slow, not down."""
@@ -263,6 +266,14 @@ class HostAgent:
         uses.on_use = provisioner.note_use
         return provisioner
 
+    def _connect_volume_users(self, pods: Informer) -> None:
+        """Let provisioners pause the pods of the volumes that they copy."""
+        volumes = self.context.volumes
+        for driver in self._provisioners.values():
+            if volumes is not None and isinstance(driver, UserPausing):
+                node = AgentNode(self.context, pods, self.pods.pods, ())
+                driver.set_users(PodUsers(node, volumes.uses, self.pods.adopted))
+
     def _build_app(self) -> Any:
         access = Access(self.settings.node_name, DelegatedAccess(self._client, self._clock))
         helper = self.settings.rotation_helper
@@ -409,6 +420,7 @@ class HostAgent:
                 drivers = self.settings.volumes.values()
                 group.create_task(run_volume_drivers(self.context, node, drivers), name="volume-drivers")
             if self._provisioners:
+                self._connect_volume_users(informer)
                 group.create_task(self._build_provisioner_loop().run(), name="provisioner")
             if self.context.services is not None:
                 group.create_task(self.context.services.run(), name="services")

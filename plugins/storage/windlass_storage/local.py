@@ -35,7 +35,8 @@ from windlass.plugin.interfaces.volume import (
     VolumeUsage,
 )
 from windlass_hostlib.disk_use import LocalData
-from windlass_storage import durable, moved
+from windlass_hostlib.volume_users import VolumeUsers
+from windlass_storage import copies, durable, moved
 from windlass_storage.binding import (
     MODE,
     UnstagedDriver,
@@ -46,7 +47,6 @@ from windlass_storage.binding import (
     publish,
     unpublish,
 )
-from windlass_storage.commands import run_blocking
 
 EXHAUSTED = "ResourceExhausted"
 # These names are stored in existing data directories, and must not change.
@@ -71,6 +71,7 @@ class LocalDriver(UnstagedDriver):
         self._copying: dict[Path, int] = {}
         """The bytes reserved for each copy in progress, by destination."""
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._users: VolumeUsers | None = None
 
     # -- node
 
@@ -121,6 +122,10 @@ class LocalDriver(UnstagedDriver):
 
     # -- provisioner
 
+    def set_users(self, users: VolumeUsers) -> None:
+        """Note how to pause the pods of a volume that is copied."""
+        self._users = users
+
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
         """Create the directory, if the disk has enough unreserved space."""
         check_request(request, self.provisioner)
@@ -132,7 +137,7 @@ class LocalDriver(UnstagedDriver):
         async with self._locked(str(directory), source):
             if not await asyncio.to_thread(lambda: reservation.exists() and self._reserved_bytes(reservation)):
                 async with self._reserving(directory, request.capacity_bytes):
-                    await in_own_thread(_fill, directory, source)
+                    await self._fill(directory, source, None if request.snapshot else request.source)
                     async with self._disk:
                         await asyncio.to_thread(_write, reservation, request.capacity_bytes)
             return CreatedVolume(self._reserved_bytes(reservation), {"local": {"path": str(directory)}})
@@ -179,16 +184,17 @@ class LocalDriver(UnstagedDriver):
     # -- snapshots
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        """Copy the directory file by file. The copy is not consistent if the volume is written meanwhile."""
-        await asyncio.shield(self._copy(self._source_path(persistent_volume), self._snapshot(name)))
+        """Copy the directory as it is at one moment."""
+        await asyncio.shield(self._copy(persistent_volume, self._snapshot(name)))
         return CreatedSnapshot(name, capacity_of(persistent_volume))
 
-    async def _copy(self, source: str, copy: Path) -> None:
+    async def _copy(self, persistent_volume: Obj, copy: Path) -> None:
+        source = self._source_path(persistent_volume)
         async with self._locked(str(copy), source):
             if not await asyncio.to_thread(copy.is_dir):
                 size = (await in_own_thread(_measure, source)).bytes
                 async with self._reserving(copy, size):
-                    await in_own_thread(_fill, copy, source)
+                    await self._fill(copy, source, persistent_volume)
             await asyncio.to_thread(sync_directory, copy.parent)  # an earlier agent may have died after the rename
 
     async def delete_snapshot(self, handle: str) -> None:
@@ -198,6 +204,30 @@ class LocalDriver(UnstagedDriver):
             await in_own_thread(durable.remove, copy)
 
     # -- internals
+
+    async def _fill(self, directory: Path, source: str, persistent_volume: Obj | None) -> None:
+        """Create the directory under another name and rename it, so that an incomplete copy never counts as a volume.
+
+        `persistent_volume` is that of `source`, unless that is a snapshot or ''.
+        """
+        if await in_own_thread(_prepare, directory):
+            return
+        unfinished = _unfinished(directory)
+        filled = unfinished
+        try:
+            followed = await in_own_thread(_followed, source) if source else ""
+            if not source:
+                await asyncio.to_thread(_make_empty, unfinished)
+            elif persistent_volume is None or self._users is None:
+                await in_own_thread(copies.copy_tree, followed, str(unfinished))
+            else:
+                filled = await copies.copy_volume(self._users, persistent_volume, followed, unfinished)
+            await in_own_thread(durable.move_into_place, filled, directory)
+        except Exception:  # after a cancellation, a thread may still be renaming it
+            await in_own_thread(trees.remove, str(unfinished))
+            raise
+        if filled != unfinished:
+            await asyncio.to_thread(unfinished.rmdir)
 
     @asynccontextmanager
     async def _locked(self, target: str, source: str = "") -> AsyncIterator[None]:
@@ -297,29 +327,19 @@ def _unfinished(directory: Path) -> Path:
     return directory.with_name(f".{directory.name}")
 
 
-def _fill(directory: Path, source: str) -> None:
-    """Create the directory under another name and rename it, so that an incomplete copy never counts as a volume."""
-    unfinished = _unfinished(directory)
-    trees.remove(str(unfinished))
+def _prepare(directory: Path) -> bool:
+    """Remove what an interrupted attempt has left, and return whether the directory is complete."""
+    trees.remove(str(_unfinished(directory)))
     make_directories(directory.parent, mode=0o711)
-    if directory.is_dir():
-        sync_directory(directory.parent)
-        return
-    try:
-        if source:
-            copy_tree(_followed(source), str(unfinished))
-        else:
-            unfinished.mkdir()
-            unfinished.chmod(MODE)
-        durable.move_into_place(unfinished, directory)
-    except BaseException:
-        trees.remove(str(unfinished))
-        raise
+    if not directory.is_dir():
+        return False
+    sync_directory(directory.parent)
+    return True
 
 
-def copy_tree(source: str, target: str) -> None:
-    """Copy a directory with owners, modes, links and holes, using reflinks if possible. Blocks. Raises OSError."""
-    run_blocking(f"copy of {source}", "/usr/bin/cp", "-a", "--reflink=auto", "--sparse=always", "--", source, target)
+def _make_empty(directory: Path) -> None:
+    directory.mkdir()
+    directory.chmod(MODE)
 
 
 def _write(reservation: Path, size: int) -> None:

@@ -8,7 +8,7 @@ changed. A volume is staged at `staging/PV` from its first use until its last.
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -46,6 +46,7 @@ class VolumeUses:
         self._pods = data_dir / "pods"
         self._staging = data_dir / STAGING
         self._drivers = drivers
+        self._watches: dict[asyncio.Event, str] = {}
         self.calls = VolumeCalls(client)
         self.admit: Callable[[str, Use], Awaitable[None]] | None = None
         """Called with a pod's UID before its use is recorded; see `ExclusiveVolumes`."""
@@ -77,6 +78,9 @@ class VolumeUses:
             await self.before_upload(use.name)
             record = self._pods / uid / CLAIMS / volume
             await asyncio.to_thread(write_use, record, use)
+            for started, name in self._watches.items():
+                if name == use.name:
+                    started.set()
             attached = await self.attach(use.persistent_volume)
             if attached is not use.persistent_volume:
                 await asyncio.to_thread(write_use, record, Use(use.driver, attached))
@@ -155,6 +159,16 @@ class VolumeUses:
         """Return the recorded uses whose volume has a staging directory. Blocks, but not on a mount that hangs."""
         names = {path.name for path in self._staging.iterdir()} if self._staging.exists() else set()
         return [use for pod in self._pods.glob("*") for _, use in _uses(pod) if use.name in names]
+
+    @contextmanager
+    def watch_starts(self, name: str) -> Iterator[asyncio.Event]:
+        """Provide an event that is set when a use of a PersistentVolume is recorded during the block."""
+        started = asyncio.Event()
+        self._watches[started] = name
+        try:
+            yield started
+        finally:
+            del self._watches[started]
 
     def staging_of(self, name: str) -> str | None:
         """Return where a PersistentVolume is staged, None when no pod uses it. Blocking."""

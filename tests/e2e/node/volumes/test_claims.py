@@ -161,3 +161,19 @@ def test_a_volume_grows_and_is_copied_while_a_pod_uses_it(disk):
     assert disk.logs("reader").split() == ["kept"]
     disk.kubectl("delete", "volumesnapshot", "snap")
     disk.kubectl("delete", "storageclass,volumesnapshotclass", name)
+
+
+def test_a_clone_of_a_busy_directory_shows_one_moment(disk):
+    """The writer appends to 200 files in turn, so at any moment their lengths differ by at most one line."""
+    applied(disk, "PersistentVolumeClaim", "data", spec=disk.asked)
+    writer = disk.container("while true; do for n in $(seq 200); do echo x >> /v/$n; done; echo round; done")
+    disk.create("writer", writer, volumes=[disk.claimed("data")], terminationGracePeriodSeconds=0)
+    disk.until(lambda: disk.logs("writer"))
+    origin = {"kind": "PersistentVolumeClaim", "name": "data"}
+    applied(disk, "PersistentVolumeClaim", "clone", spec={**disk.asked, "dataSource": origin})
+    disk.create("reader", disk.container("true"), volumes=[disk.claimed("clone")], restartPolicy="Never")
+    disk.until_phase("reader", "Succeeded")
+    _, directory = volume_of(disk, "clone")
+    lines = [(directory / str(number)).read_text().count("x") for number in range(1, 201)]
+    assert lines == sorted(lines, reverse=True)
+    assert lines[0] - lines[-1] <= 1

@@ -95,7 +95,7 @@ async def test_a_copy_that_outlasts_its_caller_is_made_once(local, tmp_path, mon
         may_end.wait()
         Path(target).mkdir()
 
-    monkeypatch.setattr("windlass_storage.local.copy_tree", copy_slowly)
+    monkeypatch.setattr("windlass_storage.copies.copy_tree", copy_slowly)
     for ask in (lambda: make(local, "b", KB, source=source), lambda: local.create_snapshot("s", source)):
         with pytest.raises(TimeoutError):
             async with asyncio.timeout(0.05):
@@ -111,7 +111,7 @@ async def test_a_copy_that_outlasts_its_caller_is_made_once(local, tmp_path, mon
 async def test_a_long_copy_blocks_no_other_volume_and_keeps_its_reservation(local, tmp_path, monkeypatch):
     source, began, may_end = await make(local, "a", KB), threading.Event(), threading.Event()
     monkeypatch.setattr(
-        "windlass_storage.local.copy_tree", lambda _source, target: (began.set(), may_end.wait(), Path(target).mkdir())
+        "windlass_storage.copies.copy_tree", lambda _source, target: (began.set(), may_end.wait(), Path(target).mkdir())
     )
     copying = asyncio.ensure_future(make(local, "b", 600 * KB, source=source))
     try:
@@ -132,7 +132,7 @@ async def test_a_long_copy_blocks_no_other_volume_and_keeps_its_reservation(loca
 async def test_the_source_of_a_copy_is_not_removed_meanwhile(local, tmp_path, monkeypatch):
     source, may_end = await make(local, "a", KB), threading.Event()
     monkeypatch.setattr(
-        "windlass_storage.local.copy_tree", lambda _source, target: (may_end.wait(), Path(target).mkdir())
+        "windlass_storage.copies.copy_tree", lambda _source, target: (may_end.wait(), Path(target).mkdir())
     )
     copying = asyncio.ensure_future(local.create_snapshot("s", source))
     await asyncio.sleep(0)

@@ -30,6 +30,7 @@ from windlass_backups.cluster.drill import (
 )
 from windlass_backups.cluster.pins import keep_nodes
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
+from windlass_backups.cluster.survivors import Agent, possible_writers
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE, awaits_backup
 from windlass_backups.restic.locations import PASSWORD
 from windlass_backups.restic.repository import Repository, Snapshot
@@ -39,18 +40,24 @@ from windlass_backups.writers.identity import DRILL, Writer
 from windlass_cluster.backup_contents import OPTIONS_FILE, Objects, decrypt, encrypt, plan_recovery
 from windlass_kinds.objects.egress import EgressLimit
 
+CA_FILE = "pki/ca.crt"
 LOCAL_STORES = ("sqlite", "zookeeper")
 NO_EGRESS = EgressLimit()
 
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """An encrypted backup, the store that it is for, the lines of the plan, and those of them that are losses."""
+    """An encrypted backup, the store that it is for, the lines of the plan, and those of them that are losses.
+
+    `writers` must have stopped before the cluster starts. `ca` has signed their certificates.
+    """
 
     content: bytes
     store: str
     plan: Sequence[str]
     losses: Sequence[str] = ()
+    writers: Sequence[Agent] = ()
+    ca: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,11 +106,12 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
     passphrase = repository.secret[PASSWORD].strip()
     plain, files = decrypt(content, passphrase)
     objects = Objects(io.BytesIO(plain))
+    is_drill = choice.writer.standby == DRILL
+    writers = [] if is_drill else possible_writers(objects)
     name = choice.snapshot.tags[REPOSITORY]
     _point_at(objects, name, repository)
     _put_on_standby(objects, choice.writer)
     files.pop(HOME_FILE, None)
-    is_drill = choice.writer.standby == DRILL
     restore = Restore(objects=objects, backup=objects.unedited(), data_dir=target.data_dir, is_drill=is_drill)
     restore.warnings += choice.warnings
     described = (backup_of(snapshot, name) for snapshot in choice.inherited)
@@ -119,7 +127,8 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
     config = target.option("--config")
     plan = plan_recovery(restore, files, objects.saved, Path(config) if config else None)
     losses = [warning for warning in restore.warnings if isinstance(warning, Loss)]
-    return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], plan, losses)
+    edited = encrypt(objects.to_backup(), files, passphrase)
+    return Prepared(edited, options["store"], plan, losses, writers, files.get(CA_FILE, b""))
 
 
 def _plan_volumes(restore: Restore, stored: Iterable[Obj], now: datetime) -> None:

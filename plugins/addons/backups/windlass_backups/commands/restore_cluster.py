@@ -227,6 +227,9 @@ def _plan(
 
 
 def _restore_store(repository: Repository, prepared: Prepared, standby: str, data_dir: DataDir) -> None:
+    from windlass_backups.cluster.survivors import check_stopped  # noqa: PLC0415 - the other commands start faster
+
+    asyncio.run(check_stopped(prepared.writers, prepared.ca))
     options = ("--force", "--store", prepared.store, "--planned", "drill" if standby == DRILL else "recovery")
     data_dir.prepare()
     write_atomically(data_dir.root / BEGUN, "", sync=True)

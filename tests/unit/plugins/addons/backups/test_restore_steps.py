@@ -1,13 +1,27 @@
 """The steps of `restore-cluster` that need no cluster."""
 
+import asyncio
 import io
 import json
+import ssl
+from contextlib import nullcontext
 from datetime import UTC, datetime
+from functools import partial
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from windlass.apis.resources import CONFIGMAPS, NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
+from windlass.apis.resources import (
+    CONFIGMAPS,
+    NAMESPACES,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    SECRETS,
+)
+from windlass.auth.pki import CertificateAuthority, CertificateRequest
+from windlass.cli.local.datadir import DataDir
 from windlass.errors import BackupError
 from windlass.store.backup import encryption
 from windlass.store.backup.format import BackupWriter
@@ -15,7 +29,7 @@ from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import LOST, RESTORED, SHARED
 from windlass_backups.cluster.preparing import Target, download, prepare
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
-from windlass_backups.commands import restored_claims
+from windlass_backups.commands import restore_cluster, restored_claims
 from windlass_backups.commands.restored_workloads import _wanted_pods
 from windlass_backups.names import REPOSITORIES, RESTORES
 from windlass_backups.restic.repository import Repository, Snapshot
@@ -27,14 +41,19 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 SNAPSHOT = Snapshot("a" * 64, NOW, {REPOSITORY: "main"})
 
 
-@pytest.mark.parametrize("standby", [STANDBY, DRILL])
-def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, tmp_path, standby):
-    monkeypatch.setattr(encryption, "SCRYPT_COST", 2)
+def with_repository():
     file = io.BytesIO()
     BackupWriter(file, "2026-01-01T00:00:00Z").end(1)
     objects = Objects(io.BytesIO(file.getvalue()))
     objects.put(REPOSITORIES, {"metadata": {"name": "main"}, "spec": {"secretName": "main"}})
     objects.put(NAMESPACES, {"metadata": {"name": "kube-system", "uid": "1"}})
+    return objects
+
+
+@pytest.mark.parametrize("standby", [STANDBY, DRILL])
+def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, tmp_path, standby):
+    monkeypatch.setattr(encryption, "SCRYPT_COST", 2)
+    objects = with_repository()
     files = {HOME_FILE: b"elsewhere", "inherited.json": b'{"windlass-network-acme": {}}'}
     writer = Writer("uid").successor(standby)
 
@@ -50,6 +69,56 @@ def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, tmp_path, stand
     assert Writer.of(Objects(io.BytesIO(plain)).get(CONFIGMAPS, CONFIG_MAP, "kube-system"), {}) == writer
     assert HOME_FILE not in restored_files
     assert bool(json.loads(restored_files["inherited.json"])) == (standby == STANDBY)
+
+
+LOCAL = (PERSISTENTVOLUMES, {"metadata": {"name": "v"}, "spec": {"local": {"path": "/v"}}})
+REMOTE = (PERSISTENTVOLUMES, {"metadata": {"name": "v"}, "spec": {"nfs": {"server": "nas", "path": "/v"}}})
+EXPORT = (
+    PODS,
+    {"metadata": {"name": "p", "namespace": "shop"}, "spec": {"containers": [], "volumes": [{"name": "v", "nfs": {}}]}},
+)
+
+
+@pytest.mark.parametrize(
+    ("stored", "standby", "signer", "is_rejected"),
+    [
+        (REMOTE, STANDBY, "original", True),
+        (EXPORT, STANDBY, "original", True),
+        (REMOTE, STANDBY, "stranger", False),
+        (REMOTE, DRILL, "original", False),
+        (LOCAL, STANDBY, "original", False),
+    ],
+)
+async def test_a_restore_does_not_share_remote_volumes_with_a_running_original(
+    monkeypatch, tmp_path, stored, standby, signer, is_rejected
+):
+    monkeypatch.setattr(encryption, "SCRYPT_COST", 2)
+    monkeypatch.setattr(restore_cluster, "_windlass", Mock())
+    ca = CertificateAuthority(tmp_path / "original").certificate_path.read_bytes()
+    pair = CertificateAuthority(tmp_path / signer).issue("agent", CertificateRequest("old", hosts=["127.0.0.1"]))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*pair)
+    agent = await asyncio.start_server(lambda _reader, writer: writer.close(), "127.0.0.1", 0, ssl=context)
+    status = {
+        "addresses": [{"type": "Hostname", "address": "old"}, {"type": "InternalIP", "address": "127.0.0.1"}],
+        "daemonEndpoints": {"kubeletEndpoint": {"Port": agent.sockets[0].getsockname()[1]}},
+    }
+    objects = with_repository()
+    objects.put(SECRETS, {"metadata": {"name": "main", "namespace": "kube-system"}})
+    objects.put(NODES, {"metadata": {"name": "old"}, "spec": {}, "status": status})
+    objects.put(*stored)
+    content = encryption.encrypt(objects.to_backup(), {"pki/ca.crt": ca}, "secret")
+    repository = Repository("/moved", {"password": "secret"})
+    data_dir = DataDir(tmp_path / "new")
+    choice = Choice(SNAPSHOT, Writer("uid").successor(standby), [], [])
+    prepared = prepare(content, repository, choice, Target(data_dir.root), NOW)
+    restore = partial(asyncio.to_thread, restore_cluster._restore_store, repository, prepared, standby, data_dir)
+    async with agent:
+        with pytest.raises(BackupError, match="still runs on old,") if is_rejected else nullcontext():
+            await restore()
+    assert data_dir.root.exists() != is_rejected
+    await restore()
+    assert (data_dir.root / restore_cluster.STORE_RESTORED).exists()
 
 
 def test_a_link_in_place_of_the_clusters_backup_is_not_followed():

@@ -96,10 +96,13 @@ async def test_an_unplaced_pod_is_queued_or_shows_its_condition(cluster):
         "message": "waiting for a volume",
     }
     cluster.pods.put(cluster.build.pod("held") | {"status": {"conditions": [waits]}})
+    queued = waits | {"reason": "SchedulingGated", "message": "queued (Limit): its Queue is full"}
+    cluster.pods.put(cluster.build.pod("queued") | {"status": {"conditions": [queued]}})
     scheduler = Scheduler(cluster, cluster, cluster, clock=FakeClock(), registrations=REGISTRATIONS)
     async with scheduler.following():
         assert of(cluster, scheduler, "new").summary == "the pod is in the scheduling queue; 1 of 1 nodes fit"
         assert of(cluster, scheduler, "held").summary == "waiting for a volume"
+        assert of(cluster, scheduler, "queued").summary.endswith("last reported: queued (Limit): its Queue is full")
 
 
 async def test_the_text_is_a_table_of_the_first_nodes(cluster):

@@ -124,7 +124,10 @@ def explain(scheduler: Scheduler, obj: Mapping[str, Any]) -> Explanation:
     if condition.get("reason") == WAITING_FOR_BINDING:
         return Explanation(str(condition["message"]), nodes=nodes)
     if any(not node.reasons for node in nodes):
-        return Explanation(f"the pod is in the scheduling queue; {_fitting(nodes)}", nodes=nodes)
+        summary = f"the pod is in the scheduling queue; {_fitting(nodes)}"
+        if condition.get("message"):  # a plugin, such as that of Queues, may hold pods only in the real scheduler
+            summary += f"; the scheduler last reported: {condition['message']}"
+        return Explanation(summary, nodes=nodes)
     return Explanation(scheduler.profiles.of(queued.pod).planner.explain(queued.pod).message, nodes=nodes)
 
 

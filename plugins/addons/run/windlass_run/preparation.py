@@ -209,10 +209,15 @@ class Preparation:
             alias=self._alias(),
         )
 
-    async def checked(self, client: Client, namespace: str, launch: Launch, pods: int) -> Launch:
-        """Return a launch with storage that the namespace can have. Raises ConfigError if `--output` gets no claim."""
+    async def checked(self, client: Client, namespace: str, launch: Launch, pods: int, *, is_detached: bool) -> Launch:
+        """Return a launch with storage that the namespace can have. Raises ConfigError if its files would be lost."""
         obstacle = await capacity.obstacle(client, namespace, pods, launch.size, self.report)
         if obstacle and not self.options.outputs:
+            if is_detached:
+                raise ConfigError(
+                    f"a detached run would lose the files that it writes, because it gets no claim: {obstacle}. "
+                    "Fetch or delete finished runs, or stay attached. If you need none of its files, pass --no-launcher"
+                )
             self.report(f"warning: this run gets no lasting directory: {obstacle}")
             self.report("hint: its files come back only while a command is attached, and a restart loses them")
             return replace(launch, storage=Storage.POD)

@@ -99,7 +99,7 @@ class NewRun:
         elif is_followed:  # this process may be gone by the time that the pod starts
             launch = replace(launch, checks_image=True)
         await remind(client, self.scope.namespace, places[0].local, self.report)
-        launch = await preparation.checked(client, self.scope.namespace, launch, pods)
+        launch = await preparation.checked(client, self.scope.namespace, launch, pods, is_detached=self.is_detached)
         stdin = None
         if is_followed and sys.stdin:
             stdin = Input(STDIN, stack.enter_context(tempfile.TemporaryFile(dir=staging_directory())))  # noqa: SIM115

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.queues import Lab, queue
+from windlass import ConfigError
 from windlass.apis.resources import PODS
 from windlass_images.public import Program
 from windlass_run import capacity, fallback, manifests, names, placement, retention, states
@@ -193,3 +194,16 @@ def test_only_fetched_runs_make_way_under_a_quota_and_only_if_that_helps(lab, mo
     obstacle(1)
     remaining = [job["metadata"]["name"] for job in lab.cluster.list("jobs", lab.namespace)]
     assert (remaining, len(reports)) == (["a-unfetched", "b-kept", "d-fetched"], 1)
+
+
+def test_only_an_attached_run_starts_without_a_claim(lab, tmp_path):
+    metadata = {"name": "q", "namespace": lab.namespace}
+    spec = {"hard": {"persistentvolumeclaims": "0"}}
+    lab.cluster.apply({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": spec})
+    lab.cluster.wait_for("resourcequotas", "q", lambda it: it.get("status", {}).get("used"), namespace=lab.namespace)
+    preparation = Preparation(Program(tmp_path, None), Options(), [], (), True, tmp_path, print)
+    launch = Launch(places=[], storage=Storage.CLAIM, size="1Mi")
+    check = partial(preparation.checked, namespace=lab.namespace, launch=launch, pods=1)
+    assert lab.cluster.run(partial(check, is_detached=False)).storage is Storage.POD
+    with pytest.raises(ConfigError, match=r"would lose the files.*quota of persistentvolumeclaims.*--no-launcher"):
+        lab.cluster.run(partial(check, is_detached=True))

@@ -1,5 +1,6 @@
 """`windlass hostagent`."""
 
+import math
 import re
 from pathlib import Path
 from typing import Any
@@ -82,9 +83,9 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
 @click.option("--cleanup", is_flag=True, help="Remove this node's pods, network interfaces and routes, then exit.")
 @click.option(
     "--cleanup-grace",
-    default=0.0,
     type=click.FloatRange(0),
-    help="Maximum grace period for each pod during --cleanup, in seconds.",
+    help="Maximum grace period for each pod during --cleanup, in seconds.  "
+    "[default: its terminationGracePeriodSeconds]",
 )
 @click.option(
     "--log-level",
@@ -252,6 +253,6 @@ def hostagent(**options: Any) -> None:
         raise click.UsageError("--kubeconfig is required to connect to the API server")
     config = AgentConfig(**options, labels={key: value for key, _, value in pairs})
     if cleanup:
-        run_cleanup(config, grace_seconds=grace_seconds, report=click.echo)
+        run_cleanup(config, grace_seconds=math.inf if grace_seconds is None else grace_seconds, report=click.echo)
     else:
         run_agent(config)

@@ -1,5 +1,6 @@
 import errno
 import importlib
+import math
 import socket
 from dataclasses import replace
 from pathlib import Path
@@ -198,6 +199,16 @@ def test_a_plugin_that_keeps_the_agent_from_starting_does_not_keep_it_from_clean
     node = ["--config", str(config), "--data-dir", str(tmp_path / "d")]
     result = run_windlass(["hostagent", "--cleanup", *node, *drivers])
     assert result.exit_code == 0, result.error
+
+
+@pytest.mark.parametrize(("options", "longest"), [([], math.inf), (["--cleanup-grace=0"], 0)])
+def test_a_cleanup_gives_pods_their_whole_grace_period_by_default(tmp_path, monkeypatch, options, longest):
+    limits = []
+    monkeypatch.setattr(
+        "windlass_hostagent.last_start.run_cleanup", lambda _config, grace_seconds, report: limits.append(grace_seconds)
+    )
+    run_windlass(["hostagent", "--cleanup", "--data-dir", str(tmp_path), *options])
+    assert limits == [longest]
 
 
 def test_purge_keeps_what_the_directory_held_before_the_cluster(tmp_path):

@@ -25,6 +25,16 @@ def is_loopback_only(pod: ObjView) -> bool:
     return annotations_of(pod).get(LOOPBACK_ONLY) == "true"
 
 
+def administers_network(pod: ObjView) -> bool:
+    """Return whether a container may change the pod's addresses and routes, as a VPN's gateway does."""
+    for container in declared_containers(pod["spec"]):
+        context = container.get("securityContext") or {}
+        added = {name.upper().removeprefix("CAP_") for name in (context.get("capabilities") or {}).get("add") or ()}
+        if context.get("privileged") or added & {"NET_ADMIN", "ALL"}:
+            return True
+    return False
+
+
 def restart_policy(pod: ObjView) -> str:
     """Return a pod's restart policy, with the API's default."""
     return str(pod["spec"].get("restartPolicy") or "Always")

@@ -96,12 +96,13 @@ class HostAccess:
 
     Pods reach the host's `ports` whatever its firewall denies by default. `trusted_sources` are ranges of machines
     that may route to pods and cluster IPs. `metadata_clients` are the addresses of the pods that may reach the cloud's
-    metadata.
+    metadata. `routers` are those of the pods that may send from any address.
     """
 
     ports: tuple[Port, ...] = ()
     trusted_sources: tuple[str, ...] = ()
     metadata_clients: tuple[str, ...] = ()
+    routers: tuple[str, ...] = ()
 
 
 @runtime_checkable

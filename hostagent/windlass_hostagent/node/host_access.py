@@ -18,7 +18,7 @@ from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.driver_calls import call_network
-from windlass_hostagent.pod_fields import is_terminal, pod_ips
+from windlass_hostagent.pod_fields import administers_network, is_terminal, pod_ips
 from windlass_hostagent.static.manifest import is_static
 from windlass_hostlib.host_access import (
     MANAGER_PORT,
@@ -53,10 +53,16 @@ class AccessSources(NamedTuple):
 class _Owner(NamedTuple):
     namespace: str
     uid: str
+    is_router: bool
 
 
 def _owner_of(pod: ObjView) -> _Owner:
-    return _Owner(pod["metadata"]["namespace"], pod["metadata"]["uid"])
+    return _Owner(pod["metadata"]["namespace"], pod["metadata"]["uid"], administers_network(pod))
+
+
+def _reassigned(allowed: Iterable[str], addresses: Iterable[str], *, is_allowed: bool) -> tuple[str, ...]:
+    """Return the addresses that have a right, after some have got a new owner."""
+    return tuple(sorted(set(allowed).union(addresses) if is_allowed else set(allowed).difference(addresses)))
 
 
 class HostAccessKeeper:
@@ -115,7 +121,7 @@ class HostAccessKeeper:
         assert pod is not None
         if new is None or is_terminal(pod):
             self._attached = {ip: owner for ip, owner in self._attached.items() if owner != _owner_of(pod)}
-        if pod["spec"].get("hostNetwork") or self._may_read_metadata(pod):
+        if pod["spec"].get("hostNetwork") or self._may_read_metadata(pod) or administers_network(pod):
             self._changed.set()
 
     def note_proxy_ports(self, ports: Collection[Port]) -> None:
@@ -137,16 +143,17 @@ class HostAccessKeeper:
         """
         if not is_static(pod):  # otherwise a pod that a new agent adopts would lose its rights for a moment
             await self._sources.namespaces.wait_settled()
-        self._attached |= dict.fromkeys(addresses, _owner_of(pod))
+        owner = _owner_of(pod)
+        self._attached |= dict.fromkeys(addresses, owner)
         is_allowed = self._may_read_metadata(pod)
-        if self._is_applied and not (is_allowed or self._access.metadata_clients):
+        has_exceptions = is_allowed or owner.is_router or self._access.metadata_clients or self._access.routers
+        if self._is_applied and not has_exceptions:
             return
         self._changed.set()  # so that a failure is retried
         async with self._lock:
-            clients = set(self._access.metadata_clients) - set(addresses)
-            if is_allowed:
-                clients.update(addresses)
-            await self._apply(replace(self._access, metadata_clients=tuple(sorted(clients))))
+            clients = _reassigned(self._access.metadata_clients, addresses, is_allowed=is_allowed)
+            routers = _reassigned(self._access.routers, addresses, is_allowed=owner.is_router)
+            await self._apply(replace(self._access, metadata_clients=clients, routers=routers))
 
     async def run(self) -> None:
         """Follow the API until cancelled."""
@@ -175,8 +182,13 @@ class HostAccessKeeper:
         for endpoint_slice in self._sources.slices.by_index(INDEX, INDEX):
             ports.update(endpoint_ports(endpoint_slice, self._host_ips))
             trusted.update(api_server_addresses(endpoint_slice))  # they call webhooks in pods
-        clients = [ip for ip, owner in self._owners(pods).items() if owner.namespace in exceptions.metadata_namespaces]
-        return HostAccess(tuple(sorted(ports)), tuple(sorted(trusted - self._host_ips)), tuple(sorted(clients)))
+        owners = sorted(self._owners(pods).items())
+        return HostAccess(
+            ports=tuple(sorted(ports)),
+            trusted_sources=tuple(sorted(trusted - self._host_ips)),
+            metadata_clients=tuple(ip for ip, owner in owners if owner.namespace in exceptions.metadata_namespaces),
+            routers=tuple(ip for ip, owner in owners if owner.is_router),
+        )
 
     def _owners(self, pods: Iterable[ObjView]) -> dict[str, _Owner]:
         """Return the pod of each address. The status stands in for pods that are not adopted yet."""
@@ -208,6 +220,6 @@ def _load(record: Path) -> HostAccess | None:
     try:
         stored = json.loads(record.read_text())
         ports = tuple(Port(*fields) for fields in stored["ports"])
-        return HostAccess(ports, tuple(stored["trusted_sources"]), tuple(stored["metadata_clients"]))
+        return HostAccess(ports, *(tuple(stored[key]) for key in ("trusted_sources", "metadata_clients", "routers")))
     except OSError, ValueError, KeyError, TypeError:
         return None

@@ -17,6 +17,7 @@ MEANINGS = {
     "NoEncryption": "WireGuard does not work on this node.",
     "NeighbourTableFull": "The kernel's ARP table is nearly full. Raise the limit that the message names.",
     "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster, and other machines can route to them.",
+    "NoSourceCheck": "The kernel lacks nftables for bridges, so a pod can [forge its address](#source-addresses).",
     "NotRoot": "The node lacks [privileges](../operate/clusters.md#privileges), so its pods have no network of their own, "
     "no Services and no cluster DNS.",
     "PoliciesNotEnforced": "The node cannot apply NetworkPolicies.",

@@ -148,6 +148,30 @@ async def test_a_new_pod_has_its_own_rights_before_it_starts(tmp_path):
         assert (await node.settled()).metadata_clients == ()
 
 
+@pytest.mark.parametrize(
+    ("context", "routers"),
+    [
+        ({"privileged": True}, ("10.0.0.2",)),
+        ({"capabilities": {"add": ["NET_ADMIN"]}}, ("10.0.0.2",)),
+        ({"capabilities": {"add": ["CAP_NET_ADMIN"]}}, ("10.0.0.2",)),
+        ({"capabilities": {"add": ["ALL"]}}, ("10.0.0.2",)),
+        ({"capabilities": {"add": ["NET_RAW"]}}, ()),
+    ],
+)
+async def test_only_a_pod_that_administers_its_network_is_a_router(tmp_path, context, routers):
+    gateway = pod("vpn", "10.0.0.2", initContainers=[{"securityContext": context}])
+    async with Node(tmp_path).running() as node:
+        node.sources.pods.put(gateway)
+        assert (await node.settled()).routers == routers
+        await node.keeper.admit(pod("shop"), ["10.0.0.2"])
+        assert node.access.routers == ()
+        await node.keeper.admit(gateway, ["10.0.0.2"])
+        assert node.access.routers == routers
+    restarted = Node(tmp_path)
+    await restarted.keeper.restore()
+    assert restarted.access.routers == routers
+
+
 async def test_a_pod_does_not_start_while_its_address_may_still_be_allowed(tmp_path):
     async with Node(tmp_path).running() as node:
         node.annotate({METADATA_NAMESPACES: "backup"})

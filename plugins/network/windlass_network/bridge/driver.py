@@ -119,10 +119,12 @@ class BridgeDriver:
         try:
             check_ranges(config.node_ip, [*config.pod_cidrs, *config.cluster_cidrs], config.service_cidrs)
             plan = plan_node(self._bridge, config.pod_cidrs)
+            ipams = [FileIpam(Path(config.state_dir) / "ipam", network) for network in plan.ranges]
+            self._host.ipams = ipams
             self._index = await self._run(lambda netlink: self._set_up(netlink, config, plan))
         except ValueError as error:
             raise NetworkDriverError(str(error)) from error
-        self._ipams = [FileIpam(Path(config.state_dir) / "ipam", network) for network in plan.ranges]
+        self._ipams = ipams
         self._plan = plan
         self._encryption.host_ports = self._host.host_ports(config)
         self._encryption.is_ready = True
@@ -235,6 +237,7 @@ class BridgeDriver:
         def work(netlink: Any) -> SandboxPlan:
             ips = [ipam.reserve(sandbox_id) for ipam in self._ipams]
             plan = plan_sandbox(node, sandbox_id, ips)
+            self._host.check_sources()
             links.attach(netlink, plan, bridge=self._index, netns_path=netns_path, mtu=self._mtu)
             return plan
 
@@ -269,6 +272,7 @@ class BridgeDriver:
             remove_link(netlink, host_interface(sandbox_id))
             for ipam in self._ipams:
                 ipam.release(sandbox_id)
+            self._host.check_sources()
 
         async with self._lock(sandbox_id):
             await self._run(work, self._removal_pool)
@@ -283,7 +287,9 @@ class BridgeDriver:
 
         def work(netlink: Any) -> tuple[list[str], int]:
             removed = links.collect(netlink, self._bridge, keep)
-            return removed, sum(len(ipam.release_all_but(valid)) for ipam in self._ipams)
+            freed = sum(len(ipam.release_all_but(valid)) for ipam in self._ipams)
+            self._host.check_sources()
+            return removed, freed
 
         removed, freed = await self._run(work)
         if removed or freed:

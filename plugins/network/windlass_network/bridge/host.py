@@ -13,6 +13,7 @@ import ipaddress
 import re
 import threading
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -25,9 +26,10 @@ from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
 from windlass_hostlib.host_access import HostAccess
 from windlass_hostlib.hostnet import iptables
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
+from windlass_hostlib.hostnet.ipam import FileIpam
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.hostnet.traffic import DNS_PORTS, NODE_LINK, ClusterTraffic, Port, Tunnel
-from windlass_network.bridge import forwarding, links, ruleset
+from windlass_network.bridge import forwarding, links, ruleset, sources
 from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.neighbour_table import neighbour_degradations
 from windlass_network.bridge.peers_plan import VXLAN_PORT, overlay_interface, spans_hosts
@@ -67,6 +69,10 @@ class HostIntegration:
         self._lock = threading.Lock()
         self._applied = ""
         """The ruleset that is in the kernel, '' if there is none."""
+        self.ipams: Sequence[FileIpam] = ()
+        """The reservations of the pods that the driver attaches."""
+        self._source_chains: sources.Chains | None = None
+        """The chains that are in the kernel, None if they are unknown."""
         self._intact_in: int | None = None
         """The nftables generation in which that ruleset was last found."""
         self._intact_during: int | None = None
@@ -119,6 +125,7 @@ class HostIntegration:
         """
         with self._lock:
             found = self._sync_table(self._table_plan(netlink, config, underlay, peers), host, force=force)
+            found += self._sync_sources(force=force)
             problems = self._open_firewall(self._traffic(config, underlay, peers or ()), force=force)
             found += [Degradation(DegradedCondition.NETWORK, "HostFirewall", problem) for problem in problems]
             for cidr in config.cluster_cidrs or config.pod_cidrs:
@@ -128,6 +135,32 @@ class HostIntegration:
             for degradation in set(found) - set(self.degradations):
                 log.warning("network_degraded", reason=degradation.reason, detail=degradation.message)
             self.degradations = found
+
+    def check_sources(self) -> None:
+        """Limit each pod that has an address to that address. The next `sync` reports and retries a failure."""
+        with self._lock:
+            self._sync_sources(force=False)
+
+    def _sync_sources(self, *, force: bool) -> list[Degradation]:
+        if not self._applied or self._pod_links is not None:  # nft does not work, or the links are another driver's
+            return []
+        owners = {address: owner for ipam in self.ipams for address, owner in ipam.reservations().items()}
+        wanted = sources.plan_chains(owners, self.access.routers)
+        present = None if force else self._source_chains
+        if wanted == present:
+            return []
+        self._source_chains = None
+        try:
+            with self.monitor.own_transaction():
+                run_tool("nft", "-f", "-", stdin=sources.changes(self._bridge, present, wanted))
+        except NetworkDriverError as error:
+            message = (
+                f"A pod with the capability NET_RAW can forge its address, and so evade NetworkPolicies ({error}). "
+                "The kernel needs the option CONFIG_NF_TABLES_BRIDGE."
+            )
+            return [Degradation(DegradedCondition.NETWORK, "NoSourceCheck", message)]
+        self._source_chains = wanted
+        return []
 
     def _open_firewall(self, traffic: ClusterTraffic, *, force: bool) -> list[str]:
         """Open the firewall, unless it was open and no rule has changed.
@@ -267,6 +300,9 @@ class HostIntegration:
                     log.info("forwarding_left_on", used_by=users)
             if find_tool("nft") and _has_tables():
                 run_tool("nft", "-f", "-", stdin=ruleset.removal(self._bridge))
+                with suppress(NetworkDriverError):  # the kernel may lack the family
+                    run_tool("nft", "-f", "-", stdin=sources.removal(self._bridge))
+            self._source_chains = None
             self._applied = ""
             self.degradations = ()
             close_firewall(self._bridge)

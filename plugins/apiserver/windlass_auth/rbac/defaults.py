@@ -139,7 +139,7 @@ ROLES: Mapping[str, Sequence[Obj]] = {
     # Grants access to the endpoint only: each object in a manifest is authorized separately.
     "windlass:manifests": (rule("create deletecollection", "windlass.dev", "manifests"),),
     INGRESS_USER: (
-        rule(READ, "", "nodes secrets services"),
+        rule(READ, "", "namespaces nodes secrets services"),
         rule(READ, "discovery.k8s.io", "endpointslices"),
         rule(READ, "networking.k8s.io", "ingressclasses ingresses"),
         rule("create", "networking.k8s.io", "ingressclasses"),

@@ -118,7 +118,14 @@ class Backends:
         for address in inside:
             message = f"{host} leads to {address} in the cluster, which is skipped; write NAME.NAMESPACE.svc instead"
             self._warn(ingress, "InvalidEndpoint", message)
-        return [(address, port) for address in addresses or () if address not in inside]
+        # A node's firewall does not apply to the node's own connections.
+        namespace = via[-1].partition("/")[0] if via else ingress["metadata"]["namespace"]
+        is_of_user = namespace in self._cluster.user_namespaces
+        of_nodes = [address for address in addresses or () if is_of_user and address in self._cluster.node_addresses]
+        for address in of_nodes:
+            message = f"{host} leads to {address} of a node, which is skipped, because namespace {namespace} has users"
+            self._warn(ingress, "InvalidEndpoint", message)
+        return [(address, port) for address in addresses or () if address not in (*inside, *of_nodes)]
 
     def _is_in_cluster(self, address: str) -> bool:
         if martian(address):  # it is skipped for that reason

@@ -12,12 +12,14 @@ from pathlib import Path
 from windlass import AlreadyExistsError, Clock, ObjView
 from windlass.aio import first
 from windlass.apimachinery.meta import key_of
-from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, NAMESPACES, NODES, SECRETS, SERVICES
 from windlass.client import Client, EventRecorder, Informer
 from windlass.logs import get_logger
+from windlass.objects import canonical_ip
 from windlass_hostlib.holds import Holds
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
+from windlass_kinds.objects.access import HAS_USERS
 from windlass_network.ingress.annotations.options import read_options
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.config.main import render
@@ -48,6 +50,10 @@ def _pod_cidrs(node: ObjView) -> Sequence[str]:
     return (node.get("spec") or {}).get("podCIDRs") or ()
 
 
+def _addresses(node: ObjView) -> list[str]:
+    return [canonical_ip(entry["address"]) for entry in (node.get("status") or {}).get("addresses") or ()]
+
+
 class IngressController:
     """The loops. `class_name` is the IngressClass that is created if it is missing, and that has the settings.
 
@@ -76,9 +82,11 @@ class IngressController:
         self._services = Informer(client, SERVICES, clock=clock)
         self._slices = Informer(client, ENDPOINTSLICES, clock=clock)
         self._secrets = Informer(client, SECRETS, clock=clock, field_selector=SECRET_SELECTOR)
-        self._informers = (self._ingresses, self._classes, self._services, self._slices, self._secrets)
+        self._of_users = Informer(client, NAMESPACES, clock=clock, label_selector=HAS_USERS)
+        self._informers = (self._ingresses, self._classes, self._services, self._slices, self._secrets, self._of_users)
         self._nodes = Informer(client, NODES, clock=clock)
         self._nodes.add_index("pod-cidr", _pod_cidrs)
+        self._nodes.add_index("address", _addresses)
         self._nodes.on_event(self._on_node)
         self._data_dir = data_dir
         self._reachability: ReachabilityMonitor | None = None
@@ -115,7 +123,7 @@ class IngressController:
             await self._keep_planning()
 
     def _on_node(self, _event_type: str, old: ObjView | None, new: ObjView | None) -> None:
-        if _pod_cidrs(old or {}) != _pod_cidrs(new or {}):
+        if any(read(old or {}) != read(new or {}) for read in (_pod_cidrs, _addresses)):
             self._changed.set()
 
     async def _ensure_class(self) -> None:
@@ -178,6 +186,8 @@ class IngressController:
             ingress_class=self._classes.get("", self._class_name),
             held_until=self._held_until(services, slices) if self._nginx.lua_modules else {},
             pod_cidrs=sorted(self._nodes.index_values("pod-cidr")),
+            node_addresses=self._resolver.own_addresses.union(self._nodes.index_values("address")),
+            user_namespaces=frozenset(namespace["metadata"]["name"] for namespace in self._of_users.list()),
         )
 
     def _held_until(self, services: Mapping[str, ObjView], slices: Mapping[str, Sequence[ObjView]]) -> dict[str, int]:

@@ -236,6 +236,7 @@ class Cluster:
 
     `rejected` has nginx's error for each Ingress whose configuration it does not accept. `addresses` has the result
     for each DNS name that has been looked up. `held_until` has the Unix time at which the hold of a Service ends.
+    `node_addresses` are those that the Nodes list, and all of this host.
     """
 
     ingresses: Sequence[ObjView]
@@ -247,6 +248,8 @@ class Cluster:
     ingress_class: ObjView | None = None
     held_until: Mapping[str, int] = field(default_factory=dict)
     pod_cidrs: Sequence[str] = ()
+    node_addresses: frozenset[str] = frozenset()
+    user_namespaces: frozenset[str] = frozenset()
 
 
 def default_class(classes: Sequence[ObjView]) -> str:

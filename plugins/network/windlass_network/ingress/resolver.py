@@ -7,17 +7,30 @@ Names are resolved every 10 seconds. `NAME.NAMESPACE.svc` stands for that Servic
 """
 
 import asyncio
+import json
 import socket
 from collections.abc import Callable, Sequence
 
-from windlass import Clock
+from windlass import Clock, NetworkDriverError
 from windlass.aio import first
+from windlass.logs import get_logger
+from windlass_hostlib.hostnet.tools import run_tool
 
 REFRESH_SECONDS = 10.0
+log = get_logger(__name__)
+
+
+def read_own_addresses() -> frozenset[str]:
+    """Return every address of this host. Blocks. Raises NetworkDriverError."""
+    links = json.loads(run_tool("ip", "-json", "address", "show"))
+    return frozenset(entry["local"] for link in links for entry in link.get("addr_info", ()))
 
 
 class Resolver:
-    """Keeps `addresses` up to date for the wanted names. A name that does not exist has an empty list."""
+    """Keeps `addresses` up to date for the wanted names. A name that does not exist has an empty list.
+
+    `own_addresses` are those of this host, as of the last lookup.
+    """
 
     def __init__(self, clock: Clock, on_change: Callable[[], None]) -> None:
         self._clock = clock
@@ -25,6 +38,7 @@ class Resolver:
         self._names: frozenset[str] = frozenset()
         self._names_changed = asyncio.Event()
         self.addresses: dict[str, Sequence[str]] = {}
+        self.own_addresses: frozenset[str] = frozenset()
 
     def want(self, names: frozenset[str]) -> None:
         """Set the names to look up."""
@@ -36,7 +50,18 @@ class Resolver:
     async def refresh(self) -> None:
         """Look up every name once."""
         self._names_changed.clear()
-        await asyncio.gather(*map(self._look_up, self._names))
+        names = self._names
+        if not names:
+            return
+        try:
+            own = await asyncio.to_thread(read_own_addresses)
+        except NetworkDriverError as error:
+            log.warning("names_not_resolved", error=str(error))
+            return
+        if own != self.own_addresses:
+            self.own_addresses = own
+            self._on_change()
+        await asyncio.gather(*map(self._look_up, names))
 
     async def run(self) -> None:
         """Refresh until cancelled."""

@@ -6,8 +6,20 @@ import pytest
 
 from tests.support import ingresses as objects
 from tests.support import reachability
-from windlass.apis.resources import ENDPOINTSLICES, EVENTS, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
+from windlass import NetworkDriverError
+from windlass.apis.resources import (
+    ENDPOINTSLICES,
+    EVENTS,
+    INGRESSCLASSES,
+    INGRESSES,
+    NAMESPACES,
+    NODES,
+    SECRETS,
+    SERVICES,
+)
 from windlass_hostlib.reachability.verdicts import read_verdicts
+from windlass_kinds.objects.access import HAS_USERS
+from windlass_network.ingress import resolver
 from windlass_network.ingress.controller import IngressController
 from windlass_network.ingress.listen import Listen
 
@@ -78,6 +90,33 @@ async def test_an_ingress_is_served(cluster, nginx):
     await cluster.eventually(lambda: '"a.example"' in nginx.used)
     assert nginx.plan.upstreams == {"default.web.80": ["10.0.0.1:8080"]}
     assert (await cluster.client.get(INGRESSCLASSES, "nginx"))["spec"]["controller"] == "windlass.dev/nginx"
+
+
+@pytest.mark.parametrize("address", ["192.0.2.7", "198.51.100.1"], ids=["listed by a Node", "of this host"])
+async def test_a_users_auth_url_does_not_lead_to_a_node(cluster, nginx, monkeypatch, address):
+    monkeypatch.setattr(resolver, "read_own_addresses", lambda: frozenset({"198.51.100.1"}))
+    status = {"addresses": [{"type": "InternalIP", "address": "192.0.2.7"}]}
+    await cluster.client.create(NODES, {"metadata": {"name": "other"}, "status": status})
+    await create(cluster, "good", "a.example", {"nginx.ingress.kubernetes.io/auth-url": f"http://{address}:81/"})
+    upstream = f"url_{address}_81"
+    await cluster.eventually(lambda: nginx.plan and nginx.plan.upstreams.get(upstream) == [f"{address}:81"])
+    await cluster.client.patch(NAMESPACES, "default", {"metadata": {"labels": {HAS_USERS: "true"}}})
+    await cluster.eventually(lambda: nginx.plan.upstreams[upstream] == [])
+
+
+async def test_no_name_is_resolved_while_the_hosts_addresses_are_unknown(cluster, monkeypatch):
+    def fail():
+        raise NetworkDriverError("ip is not installed")
+
+    names = resolver.Resolver(cluster.clock, lambda: None)
+    names.want(frozenset({"192.0.2.7"}))
+    with monkeypatch.context() as patch:
+        patch.setattr(resolver, "read_own_addresses", fail)
+        await names.refresh()
+    assert names.addresses == {}
+    await names.refresh()
+    assert names.addresses == {"192.0.2.7": ["192.0.2.7"]}
+    assert "127.0.0.1" in names.own_addresses
 
 
 async def test_endpoints_change_while_a_reload_waits_and_cause_none(cluster, nginx):

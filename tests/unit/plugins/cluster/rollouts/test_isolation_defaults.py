@@ -130,6 +130,15 @@ def test_an_ingress_that_names_an_address_in_the_cluster_is_named(host, count):
         assert len(check(ingress_backends, ingresses=[ingress], services=services, nodes=nodes)) == count
 
 
+@pytest.mark.parametrize(
+    ("host", "labels", "count"), [("192.0.2.1", OF_ANN, 1), ("192.0.2.1", {}, 0), ("192.0.2.7", OF_ANN, 0)]
+)
+def test_a_users_ingress_that_names_a_node_is_named(host, labels, count):
+    nodes = [named("n1", spec={}, status={"addresses": [{"address": "192.0.2.1"}]})]
+    ingress = named("ann/web", annotations={NGINX + "auth-url": f"http://{host}:4180/auth"})
+    assert len(check(ingress_backends, ingresses=[ingress], namespaces=[named("ann", labels)], nodes=nodes)) == count
+
+
 def cron_job(key, **spec):
     return named(key, spec={"jobTemplate": {"spec": {"template": {"spec": spec}}}})
 

@@ -82,6 +82,21 @@ def test_kinds_of_services(spec, addresses, problems):
     assert (found.upstreams, reasons(found)) == ({"shop.web.80": addresses}, problems)
 
 
+@pytest.mark.parametrize(
+    ("of_users", "addresses", "problems"),
+    [({"shop"}, ["192.0.2.9:80"], ["InvalidEndpoint"]), ({"other"}, ["192.0.2.1:80", "192.0.2.9:80"], [])],
+)
+def test_a_users_external_name_does_not_lead_to_a_node(of_users, addresses, problems):
+    objects = replace(
+        cluster(ingress(), services=[service(**external("both.example"))]),
+        addresses={"both.example": ["192.0.2.1", "192.0.2.9"]},
+        node_addresses=frozenset({"192.0.2.1"}),
+        user_namespaces=frozenset(of_users),
+    )
+    found = plan_ingress(objects, read_certificate)
+    assert (found.upstreams, reasons(found)) == ({"shop.web.80": addresses}, problems)
+
+
 def test_an_invalid_trusted_proxy_trusts_nobody():
     ingress_class = {"metadata": {"annotations": {"windlass.dev/trusted-proxies": "10.0.0.0/8, lb"}}}
     found = plan_ingress(replace(cluster(), ingress_class=ingress_class), read_certificate)

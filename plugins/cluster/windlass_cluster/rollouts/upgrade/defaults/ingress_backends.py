@@ -1,10 +1,11 @@
-"""Checks the Ingresses that reach a pod or a Service by its address, which the ingress would skip."""
+"""Checks the Ingresses that reach a pod, a Service or a node by its address, which the ingress would skip."""
 
 import ipaddress
 from collections.abc import Iterator
 
 from windlass.apimachinery.names import canonical_ip, validate_ip_address
 from windlass.apimachinery.types import Obj
+from windlass_cluster.rollouts.upgrade.defaults.isolation import namespaces_of_users
 from windlass_cluster.rollouts.upgrade.defaults.survey import Survey, how_to_accept, name_objects
 from windlass_kinds.rules.ingress_hosts import auth_host, backends_of
 
@@ -20,6 +21,11 @@ def find(survey: Survey) -> Iterator[str]:
                     f"{name_objects('ingress', [ingress])} would no longer reach {host}, an address in the cluster. "
                     f"Write the Service as NAME.NAMESPACE.svc, or accept that with {how_to_accept('ingress', ingress)}"
                 )
+            elif _is_of_node(survey, host) and ingress["metadata"]["namespace"] in namespaces_of_users(survey):
+                yield (
+                    f"{name_objects('ingress', [ingress])} of a user would no longer reach the node {host}. Give it a "
+                    f"Service with that endpoint, or accept that with {how_to_accept('ingress', ingress)}"
+                )
 
 
 def _named_hosts(survey: Survey, ingress: Obj) -> set[str]:
@@ -29,6 +35,11 @@ def _named_hosts(survey: Survey, ingress: Obj) -> set[str]:
         if (service["metadata"]["namespace"], service["metadata"]["name"]) in backends:
             hosts.add(service["spec"].get("externalName") or "")
     return hosts
+
+
+def _is_of_node(survey: Survey, host: str) -> bool:
+    statuses = (node.get("status") or {} for node in survey.everything("/api/v1/nodes"))
+    return any(entry["address"] == host for status in statuses for entry in status.get("addresses") or ())
 
 
 def _is_in_cluster(survey: Survey, address: str) -> bool:

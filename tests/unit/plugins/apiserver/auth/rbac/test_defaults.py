@@ -14,6 +14,10 @@ POLICY = dict(default_policy()) | {store_key(obj): obj for obj in component_poli
 ROLES = {obj["metadata"]["name"]: obj for obj in POLICY.values() if obj["kind"] == "ClusterRole"}
 
 
+def can(rules, verb, resource, group=""):
+    return any(verb in verbs for verbs in rules.verbs(group, resource, None))
+
+
 def test_every_default_is_valid():
     kinds = {kind.kind: kind for kind in KINDS}
     for key, obj in POLICY.items():
@@ -25,7 +29,6 @@ def test_every_default_is_valid():
 
 def test_admin_includes_edit_and_edit_includes_view():
     view, edit, admin = (RuleSet(ROLES[name]["rules"]) for name in ("view", "edit", "admin"))
-    can = lambda rules, verb, resource, group="": any(verb in verbs for verbs in rules.verbs(group, resource, None))
     assert [can(one, "list", "pods") for one in (view, edit, admin)] == [True, True, True]
     assert [can(one, "get", "secrets") for one in (view, edit, admin)] == [False, True, True]
     assert [can(one, "create", "roles", "rbac.authorization.k8s.io") for one in (view, edit, admin)] == [
@@ -62,6 +65,15 @@ def test_subjects_and_labels_are_restored():
     found = repaired({**default, "metadata": {"name": "x", "labels": {"a": "b"}}, "subjects": [ours]}, default)
     assert found["subjects"] == [ours, *default["subjects"]]
     assert found["metadata"]["labels"] == {"a": "b", "kubernetes.io/bootstrapping": "rbac-defaults"}
+
+
+def test_no_role_of_a_user_writes_endpoints():
+    """An endpoint could name any address of a node, and Services pass the node's firewall."""
+    for name in ("view", "edit", "admin"):
+        rules = RuleSet(ROLES[name]["rules"])
+        for verb in ("create", "update", "patch"):
+            assert not can(rules, verb, "endpoints")
+            assert not can(rules, verb, "endpointslices", "discovery.k8s.io")
 
 
 def test_an_aggregated_role_keeps_the_rules_from_its_controller():

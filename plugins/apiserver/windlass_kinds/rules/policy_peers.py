@@ -17,6 +17,7 @@ POLICY_LABEL = "networking.windlass.dev/policy-uid"
 """On an EndpointSlice: the NetworkPolicy whose peer it lists."""
 PEER_LABEL = "networking.windlass.dev/peer"
 """On an EndpointSlice: the peer that it lists."""
+_COMPOSE_NETWORK = "external.network.compose.windlass.dev/"
 
 
 @dataclass(frozen=True)
@@ -35,6 +36,15 @@ class PodPeer:
         """Return the value of the peer label. Equal selections have equal names."""
         text = json.dumps([self.pod_selector, self.namespace_selector, self.ports], sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+    @property
+    def open_network(self) -> str:
+        """Return the label of a Compose network that the peer opens to all namespaces, or ''.
+
+        The stored policies of 0.6.0 have such peers. A user's namespace counts only if it has that label too.
+        """
+        labels = (self.pod_selector.get("matchLabels") or ()) if self.namespace_selector == {} else ()
+        return next((label for label in labels if label.startswith(_COMPOSE_NETWORK)), "")
 
 
 def named_ports(rule: ObjView) -> tuple[tuple[str, str], ...]:

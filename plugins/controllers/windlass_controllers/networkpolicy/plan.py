@@ -8,7 +8,7 @@ from windlass.objects import from_label_selector
 from windlass_controllers.endpointslice.desired import FAMILIES, PortSet, addresses_of, named_ports_of
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SliceOwner, SlicePlan, plan_slices
 from windlass_controllers.pods import phase_of
-from windlass_kinds.objects.access import PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
+from windlass_kinds.objects.access import HAS_USERS, PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
 
 MANAGER = "networkpolicy-controller.windlass.dev"
 
@@ -23,6 +23,9 @@ class PeerSelection:
         else:
             selector = from_label_selector(peer.namespace_selector)
             self._namespaces = {name for name, labels in namespaces.items() if selector.matches(labels)}
+        if network := peer.open_network:
+            shut_out = {name for name, labels in namespaces.items() if HAS_USERS in labels and network not in labels}
+            self._namespaces -= shut_out - {own_namespace}
 
     def selects(self, pod: Mapping[str, Any]) -> bool:
         """Return whether a pod is selected. It must have its own address and must not have terminated."""

@@ -18,6 +18,7 @@ from windlass_hostagent.dns_server.resolver import Resolver
 from windlass_hostagent.dns_server.server import DnsServer
 from windlass_hostagent.dns_server.upstream import UpstreamError
 from windlass_hostagent.dns_server.view import InformerView
+from windlass_kinds.objects.access import HAS_USERS
 
 EXTERNAL, NAMED = {"external": True, "name": "web"}, {"name": "web"}
 
@@ -195,6 +196,23 @@ async def test_a_tenant_neither_joins_a_network_nor_adds_names_to_it(cluster, de
     cluster.labels["eve/db"] |= cluster.labels["shop/web"]
     assert not cluster.admits("shop/web", "eve/db")
     assert await cluster.resolve("shop/web", "db") == await cluster.resolve("eve/db", "web") == []
+
+
+@pytest.mark.parametrize(
+    ("labels", "is_admitted"),
+    [
+        ({}, True),
+        ({HAS_USERS: "true"}, False),
+        ({HAS_USERS: "true", "external.network.compose.windlass.dev/web": "true"}, True),
+    ],
+)
+def test_a_user_joins_an_external_network_only_with_the_administrators_label(cluster, labels, is_admitted):
+    for name in ("shop", "eve"):
+        cluster.apply(name, {"web": {}, "db": {}}, {"default": EXTERNAL}, is_tenant=True)
+    cluster.put(cluster.namespaces, {"metadata": {"name": "eve", "labels": labels}})
+    assert cluster.admits("shop/db", "eve/web") == is_admitted
+    assert cluster.admits("eve/db", "eve/web")
+    assert cluster.admits("eve/web", "shop/web")
 
 
 def test_services_on_dockers_default_bridge_reach_each_other(cluster):

@@ -139,6 +139,25 @@ def test_a_users_ingress_that_names_a_node_is_named(host, labels, count):
     assert len(check(ingress_backends, ingresses=[ingress], namespaces=[named("ann", labels)], nodes=nodes)) == count
 
 
+def test_a_users_pod_on_an_external_network_is_named():
+    label = {"external.network.compose.windlass.dev/web": "true"}
+    peer = {"namespaceSelector": {}, "podSelector": {"matchLabels": label}}
+    member = pod("ann/wiki")
+    member["metadata"]["labels"] = label
+
+    def messages(namespace, owner="shop", pods=(member,)):
+        network = named(f"{owner}/web", spec=policy({"from": [peer]})["spec"])
+        return check(namespaces=[namespace], networkpolicies=[network], pods=pods)
+
+    (message,) = messages(named("ann", OF_ANN))
+    assert "`kubectl label namespace ann external.network.compose.windlass.dev/web=true`" in message
+    assert not messages(named("ann", OF_ANN | label))
+    assert not messages(named("ann", OF_ANN, {ACCEPTED: RELEASE}))
+    assert not messages(named("ann", OF_ANN), owner="ann")
+    elsewhere = member | {"metadata": member["metadata"] | {"namespace": "shop"}}
+    assert not messages(named("ann", OF_ANN), pods=[elsewhere])
+
+
 def cron_job(key, **spec):
     return named(key, spec={"jobTemplate": {"spec": {"template": {"spec": spec}}}})
 

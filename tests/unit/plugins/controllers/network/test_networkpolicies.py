@@ -10,6 +10,7 @@ from windlass.errors import HIDDEN_OBJECTS, ErrorDetails, FieldError, NetworkDri
 from windlass.testing.policy import FakePolicies
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
+from windlass_kinds.rules.isolation import HAS_USERS
 from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers
 
 PODS_OF = {
@@ -94,6 +95,22 @@ async def test_ingress_peers(node, ingress, names):
     await node.policy(podSelector=WEB["podSelector"], ingress=ingress)
     await node.settles("web", names)
     assert node.who_reaches("db") == {"web", "spy", "probe"}
+
+
+async def test_a_stored_external_network_admits_a_users_namespace_only_with_its_label(node):
+    client = node.cluster.client
+    network = {"external.network.compose.windlass.dev/web": "true"}
+    await client.patch(PODS, "db", {"metadata": {"labels": network}}, "default")
+    await client.patch(PODS, "probe", {"metadata": {"labels": network}}, "kube-system")
+    await node.policy(**WEB, ingress=[{"from": [{"namespaceSelector": {}, "podSelector": {"matchLabels": network}}]}])
+    await node.policy("db", **DB, ingress=[{"from": [{"namespaceSelector": {}}]}])
+    await node.settles("web", {"db", "probe"})
+    for name in ("default", "kube-system"):
+        await client.patch(NAMESPACES, name, {"metadata": {"labels": {HAS_USERS: "true"}}})
+    await node.settles("web", {"db"})
+    assert "probe" in node.who_reaches("db")
+    await client.patch(NAMESPACES, "kube-system", {"metadata": {"labels": network}})
+    await node.settles("web", {"db", "probe"})
 
 
 async def test_a_named_egress_port_resolves_per_pod(node):

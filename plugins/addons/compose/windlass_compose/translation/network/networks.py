@@ -2,8 +2,8 @@
 
 As in Docker, any project can join a network by its name, such as `shop_default`. A tenant can put any label on a pod,
 though, so a network admits the pods of another namespace only if that Namespace has the network's label too. An
-external network has no owner that could decide this. It admits every pod with its label, but its names need the
-Namespaces' labels.
+external network has no owner that could decide this. It asks that only of the namespaces of users, but its names need
+the Namespaces' labels.
 """
 
 from typing import NamedTuple
@@ -14,6 +14,7 @@ from windlass_compose.names import namespace_of, object_name
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import Edition
 from windlass_compose.translation.network.ports import Port, add_ingress, publish
+from windlass_kinds.objects.access import HAS_USERS
 
 CLUSTER_DNS = {
     "to": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}],
@@ -109,11 +110,13 @@ def _join(draft: Draft, network: Network) -> list[Obj]:
     label = {network.label: "true"}
     members = {"podSelector": {"matchLabels": label}}
     draft.labels.update(label)
+    of_labelled = {"namespaceSelector": {"matchLabels": label}, **members}
     if network.is_external:
-        return [{"namespaceSelector": {}, **members}]
+        without_users = {"matchExpressions": [{"key": HAS_USERS, "operator": "DoesNotExist"}]}
+        return [members, of_labelled, {"namespaceSelector": without_users, **members}]
     by_key = {NETWORK_PREFIX + object_name(network.key): "true"}  # stored pods may have only this one
     draft.labels.update(by_key)
-    elsewhere = [{"namespaceSelector": {"matchLabels": label}, **members}] if network.leaves_namespace else []
+    elsewhere = [of_labelled] if network.leaves_namespace else []
     return [{"podSelector": {"matchLabels": by_key}}, members, *elsewhere]
 
 

@@ -24,6 +24,7 @@ from windlass_kinds.rules.isolation import (
     is_writers_binding,
     isolation_of,
 )
+from windlass_kinds.rules.policy_peers import all_pod_peers
 
 NAMESPACES = "/api/v1/namespaces"
 POLICIES = "/apis/networking.k8s.io/v1/networkpolicies"
@@ -45,6 +46,7 @@ def find(survey: Survey) -> Iterator[str]:
             yield from _lost_neighbours(survey, name, [policy for policy in policies if policy is not earlier])
         elif earlier is None and HAS_USERS not in labels_of(namespace) and not is_accepted(namespace):
             yield from _lost_clients(survey, namespace, policies, set(of_users), senders)
+        yield from _lost_networks(survey, namespace)
 
 
 def namespaces_of_users(survey: Survey) -> dict[str, Obj]:
@@ -98,6 +100,22 @@ def _lost_clients(
             f"namespace {name} of a user would be isolated, but {name_objects('pod', clients)} uses one of its "
             f"servers. Admit the clients with a NetworkPolicy there, leave the namespace open with `kubectl label "
             f"namespace {name} {HAS_USERS}=true`, or accept that with {how_to_accept('namespace', namespace)}"
+        )
+
+
+def _lost_networks(survey: Survey, namespace: Obj) -> Iterator[str]:
+    """Yield the external networks of Compose projects through which a user's pods reach another namespace."""
+    if is_accepted(namespace):
+        return
+    name = namespace["metadata"]["name"]
+    elsewhere = [policy for policy in survey.everything(POLICIES) if _namespace(policy) != name]
+    networks = {peer.open_network for policy in elsewhere for peer in all_pod_peers(policy)}
+    joined = {label for pod in _running(survey) if _namespace(pod) == name for label in labels_of(pod)}
+    for label in sorted((networks & joined) - labels_of(namespace).keys()):
+        yield (
+            f"the pods of a user in namespace {name} would no longer reach other namespaces through the Compose "
+            f"network {label.rpartition('/')[2]}. Allow it with `kubectl label namespace {name} {label}=true`, or "
+            f"accept that with {how_to_accept('namespace', namespace)}"
         )
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from windlass.commands import data_dir_option, kubeconfig_options
+from windlass.errors import ForbiddenError, WindlassError
 from windlass_compose.commands.options import ignored, rejected, value
 
 COMMANDS = {
@@ -93,6 +94,11 @@ class ComposeGroup(click.Group):
         except click.UsageError as error:
             error.show()
             ctx.exit(1)
+        except ForbiddenError as error:
+            hint = ctx.obj.namespace_hint()
+            if hint:
+                raise WindlassError(f"{error}; {hint}") from None
+            raise
         except KeyboardInterrupt:
             ctx.exit(128 + signal.SIGINT)
 

@@ -115,6 +115,13 @@ class Target:
         """The project's namespace."""
         return self.cluster.within(self._namespace or namespace_of({"name": self.name}))
 
+    def namespace_hint(self) -> str:
+        """Return advice for a user who was denied access to the project's default namespace, or ''."""
+        own = self.cluster.connection.kubeconfig.namespace
+        if self._namespace or own in ("", "default", self.scope.namespace):
+            return ""
+        return f"a project has a namespace of its own, so to use yours, run `windlass compose -n {own} ...`"
+
     @contextmanager
     def locked(self, names: Sequence[str]) -> Iterator[ProjectLock]:
         """Keep other commands from changing the project. `names` are the services on the command line."""

@@ -73,6 +73,17 @@ def read(name):
     return yaml.safe_load(Path(f"{name}.kubeconfig").read_text())
 
 
+@pytest.mark.parametrize("command", ["up -d", "ps"])
+def test_compose_names_the_users_namespace_when_the_projects_is_forbidden(run, name, command):
+    run(f"add {name}")
+    Path("compose.yaml").write_text("{name: shop, services: {web: {image: nginx}}}")
+    for option, has_hint in (("", True), ("-n shop", False)):
+        result = run_windlass(f"compose --kubeconfig {name}.kubeconfig {option} {command}".split())
+        assert result.exit_code == 1
+        assert "is forbidden" in result.output
+        assert (f"`windlass compose -n {name} ...`" in result.output) == has_hint, result.output
+
+
 def write_with_token(name, source, token):
     config = read(source)
     config["users"][0]["user"]["token"] = token

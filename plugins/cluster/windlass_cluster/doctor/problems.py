@@ -24,9 +24,14 @@ def read_diagnosis(api: Api) -> Obj:
 
 def listed_problems(diagnosis: Obj) -> list[Obj]:
     """Return the problems, except for degraded Nodes and the scheduled backup, which have their own warnings. Pure."""
-    problems = [problem for problem in diagnosis["problems"] if not _has_own_warning(problem)]
+    problems = [problem for problem in _faults(diagnosis) if not _has_own_warning(problem)]
     # A failing notification target comes first, because it keeps every other problem from being noticed.
     return sorted(problems, key=lambda problem: problem["reason"] != "NotificationFailed")
+
+
+def _faults(diagnosis: Obj) -> list[Obj]:
+    """Leave out the ports that a firewall closes: its administrator may want that."""
+    return [problem for problem in diagnosis["problems"] if problem["reason"] != "ClosedByFirewall"]
 
 
 def _has_own_warning(problem: Obj) -> bool:
@@ -48,9 +53,11 @@ def describe_diagnosis(diagnosis: Obj) -> Iterator[str]:
     if problems:
         yield f"problems: {len(problems)}; `windlass why -A` shows the evidence and the fixes"
     elif not diagnosis["skipped"]:
-        yield "problems: none" + (" besides the warnings below" if diagnosis["problems"] else "")
+        yield "problems: none" + (" besides the warnings below" if _faults(diagnosis) else "")
     yield from map(describe_problem, problems[:MAX_LINES])
     if len(problems) > MAX_LINES:
         yield f"  and {len(problems) - MAX_LINES} more"
+    if closed := len(diagnosis["problems"]) - len(_faults(diagnosis)):
+        yield f"ports that a firewall closes to other machines: {closed}; `windlass why -A` names them"
     for skipped in diagnosis["skipped"]:
         yield f"not checked for problems: {skipped['resource']}: {skipped['message']}"

@@ -47,6 +47,15 @@ def test_status_shows_the_first_causes():
     assert list(describe_diagnosis({"problems": [], "skipped": []})) == ["problems: none"]
 
 
+def test_a_port_that_a_firewall_closes_is_no_problem():
+    about = {"kind": "Service", "namespace": "shop", "name": "db"}
+    closed = {"object": about, "reason": "ClosedByFirewall", "cause": "Port 5432/tcp is closed."}
+    assert list(describe_diagnosis({"problems": [closed], "skipped": []})) == [
+        "problems: none",
+        "ports that a firewall closes to other machines: 1; `windlass why -A` names them",
+    ]
+
+
 def test_a_server_without_the_route_is_not_called_healthy():
     diagnosis = read_diagnosis(SimpleNamespace(fetch=lambda _path, timeout: (404, b"")))
     assert list(describe_diagnosis(diagnosis)) == [

@@ -7,6 +7,7 @@ import pytest
 
 from windlass_cluster.rollouts.upgrade.defaults import connections
 from windlass_cluster.rollouts.upgrade.defaults.connections import LOCAL, Machine, find_in
+from windlass_cluster.rollouts.upgrade.defaults.egress import has_no_way_out
 from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE
 from windlass_hostlib.host_access import METADATA_NAMESPACES, TRUSTED_SOURCES
 from windlass_hostlib.hostnet.inbound.iptables_rules import read_iptables
@@ -20,7 +21,7 @@ LINKS = {HOST: LOCAL, "172.17.0.2": "docker0", REMOTE_POD: "wlw0123abcd", PEER: 
 FIREWALL = "-P INPUT DROP\n-A INPUT -s 10.244.0.0/16 -p tcp -m tcp --dport 6379 -j ACCEPT\n"
 
 
-def found(sender, address, port, *, receiver="", rules=FIREWALL, on_pod=None, on_system=None):
+def found(sender, address, port, *, receiver="", rules=FIREWALL, on_pod=None, on_system=None, is_confined=False):
     pod = {"metadata": {"namespace": "shop", "name": "web", "uid": "1", "annotations": on_pod}}
     machine = Machine(
         "n1",
@@ -32,6 +33,7 @@ def found(sender, address, port, *, receiver="", rules=FIREWALL, on_pod=None, on
         filters=[read_iptables(rules, "iptables-nft", "filter", 4)],
         system={"metadata": {"name": "kube-system", "annotations": on_system}},
         link_to=lambda address: LINKS.get(address, "eth0"),
+        is_confined=lambda _pod: is_confined,
     )
     target = Endpoint(address, port)
     flow = Flow(socket.IPPROTO_TCP, Endpoint(sender, 40000), target, Endpoint(receiver or address, port))
@@ -44,6 +46,31 @@ def test_a_pod_that_uses_a_denied_port_of_the_host_is_named():
         "pod shop/web: the firewall of node n1 would deny connections to the host's port 5432/tcp"
     )
     assert "`iptables -I INPUT -s 10.244.0.0/16 -p tcp --dport 5432 -j ACCEPT`" in message
+
+
+@pytest.mark.parametrize("rules", [FIREWALL, "-P INPUT ACCEPT\n"])
+def test_no_firewall_rule_is_offered_for_a_pod_without_a_network(rules):
+    (message,) = found(POD, HOST, 5432, rules=rules, is_confined=True)
+    assert "a network instead of `network_mode: none`" in message
+    assert "iptables" not in message
+    assert found(POD, HOST, 53, is_confined=True) == found(POD, NEIGHBOUR, 5432, is_confined=True) == []
+
+
+@pytest.mark.parametrize(
+    ("policies", "is_confined"),
+    [
+        ([("shop", "Egress", [])], True),
+        ([("shop", "Egress", []), ("shop", "Egress", [{}])], False),
+        ([("shop", "Ingress", []), ("other", "Egress", [])], False),
+    ],
+)
+def test_only_egress_policies_without_rules_confine_a_pod(policies, is_confined):
+    stored = [
+        {"metadata": {"namespace": namespace}, "spec": {"policyTypes": [direction], "egress": rules}}
+        for namespace, direction, rules in policies
+    ]
+    survey = SimpleNamespace(everything=lambda _path: stored)
+    assert has_no_way_out(survey, running_pod("web", POD)) == is_confined
 
 
 def test_so_are_pods_that_use_it_through_an_encrypted_tunnel():

@@ -10,13 +10,14 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
 from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.apimachinery.types import Obj
 from windlass.errors import NetworkDriverError
+from windlass_cluster.rollouts.upgrade.defaults.egress import has_no_way_out
 from windlass_cluster.rollouts.upgrade.defaults.flows import answered_flows
 from windlass_cluster.rollouts.upgrade.defaults.survey import (
     MAX_NAMED,
@@ -51,7 +52,8 @@ class Machine:
     """What is known of this machine.
 
     `pods` are its pods by address, `members` the addresses and ranges of the cluster's machines and pods, and `needed`
-    the host's ports that stay open. `link_to` returns the link that leads to an address, or `LOCAL`.
+    the host's ports that stay open. `link_to` returns the link that leads to an address, or `LOCAL`. `is_confined`
+    returns whether a pod's policies will close its node, whatever the firewall allows.
     """
 
     name: str
@@ -63,6 +65,7 @@ class Machine:
     filters: Sequence[Filter]
     system: Obj
     link_to: Callable[[str], str]
+    is_confined: Callable[[Obj], bool]
 
 
 def find(survey: Survey) -> Iterator[str]:
@@ -94,12 +97,25 @@ def _is_reported(address: str, machine: Machine) -> bool:
 def _to_host(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
     clients: dict[str, dict[str, Obj]] = defaultdict(dict)
     for flow in flows:
-        if denial := _denial(flow, machine, machine.bridge):
-            pod = machine.pods[flow.sender.address]
+        pod = machine.pods[flow.sender.address]
+        denial = _confinement(flow, machine) if machine.is_confined(pod) else _denial(flow, machine, machine.bridge)
+        if denial:
             clients[denial][pod["metadata"]["uid"]] = pod
     for denial, by_uid in sorted(clients.items()):
         pods = list(by_uid.values())
         yield f"{name_objects('pod', pods)}: {denial} To accept this instead, run {how_to_accept('pod', *pods)}"
+
+
+def _confinement(flow: Flow, machine: Machine) -> str:
+    """Like `_denial`, for a confined pod. Its DNS queries have a check of their own."""
+    address, number = flow.target
+    port = Port(_PROTOCOLS[flow.protocol], number)
+    if port in DNS_PORTS or machine.link_to(address) != LOCAL:
+        return ""
+    return (
+        f"a NetworkPolicy without egress rules would close the host's port {number}/{port.protocol}. "
+        "Add a rule to it, or give a Compose service a network instead of `network_mode: none`."
+    )
 
 
 def _through_tunnel(flows: Sequence[Flow], machine: Machine) -> Iterator[str]:
@@ -203,6 +219,7 @@ def _describe(survey: Survey, bridge: str) -> Machine:
         filters=filters,
         system=namespaces.get(host_access.SYSTEM_NAMESPACE) or {"metadata": {"name": host_access.SYSTEM_NAMESPACE}},
         link_to=cache(_link_to),
+        is_confined=partial(has_no_way_out, survey),
     )
 
 

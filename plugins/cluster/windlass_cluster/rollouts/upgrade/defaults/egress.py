@@ -24,7 +24,7 @@ def find(survey: Survey) -> Iterator[str]:
     """Yield each policy whose running pods would lose DNS, or the machine that their `extra_hosts` name."""
     if survey.cluster.joined or not survey.cluster.has_pod_network:
         return
-    policies = [policy for policy in survey.everything(POLICIES) if "Egress" in policy["spec"].get("policyTypes", ())]
+    policies = _egress_policies(survey)
     if not policies:
         return
     without_dns: dict[str, tuple[Obj, list[Obj]]] = {}
@@ -49,6 +49,16 @@ def find(survey: Survey) -> Iterator[str]:
             f"{name_objects('pod', pods)} has only `internal` networks, and would no longer reach `host-gateway`. "
             f"Add another network to its Compose service. If it needs no program there, run {_acceptance(policy)}"
         )
+
+
+def has_no_way_out(survey: Survey, pod: Obj) -> bool:
+    """Return whether a pod has egress policies, and none of them has a rule."""
+    policies = [policy for policy in _egress_policies(survey) if _selects(policy, pod)]
+    return bool(policies) and not any(policy["spec"].get("egress") for policy in policies)
+
+
+def _egress_policies(survey: Survey) -> list[Obj]:
+    return [policy for policy in survey.everything(POLICIES) if "Egress" in policy["spec"].get("policyTypes", ())]
 
 
 def _acceptance(policy: Obj) -> str:

@@ -206,14 +206,15 @@ class Renderer:
         """Return a list in one piece, or its beginning and the rest if it is long."""
         if self.kind.from_storage is not None or self.kind.third_party:  # an error must precede the status line
             chunks = _taken(deque([chunk async for chunk in chunks]))
-        first = []
+        rendered: deque[bytes] = deque()
         size = 0
         async for chunk in chunks:
-            first.append(chunk)
+            rendered.append(chunk)
             size += len(chunk)
-            if size > STREAMED_BYTES:
-                return ApiResponse(b"".join(first), 200, self.representation.content_type, rest=chunks)
-        return ApiResponse(b"".join(first), 200, self.representation.content_type)
+            if size > STREAMED_BYTES:  # not joined, because a TLS connection keeps a buffer for its largest write
+                first = rendered.popleft()
+                return ApiResponse(first, 200, self.representation.content_type, rest=_chained(rendered, chunks))
+        return ApiResponse(b"".join(rendered), 200, self.representation.content_type)
 
     def _row_builder(self) -> Callable[[Mapping[str, Any]], dict[str, Any]]:
         values = [column.value for column in table.columns_of(self.kind)]
@@ -243,6 +244,14 @@ async def _taken(chunks: deque[bytes]) -> AsyncIterator[bytes]:
         yield chunks.popleft()
         if chunks:
             await yield_to_loop()
+
+
+async def _chained(rendered: deque[bytes], rest: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Yield the chunks that are already rendered, and then the others."""
+    async for chunk in _taken(rendered):
+        yield chunk
+    async for chunk in rest:
+        yield chunk
 
 
 def indented(encoded: bytes) -> bytes:

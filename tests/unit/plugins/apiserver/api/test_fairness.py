@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from windlass.api.http import rendering
+from windlass.api.http.response import LongBody
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.patches.patch import APPLY_PATCH
 from windlass.apimachinery.selectors import LabelSelector
@@ -129,6 +130,23 @@ async def test_a_long_list_is_streamed(api, many, monkeypatch, headers, encoding
     assert "content-length" in dict(whole.headers)
     assert "content-length" not in dict(streamed.headers)
     assert (gzip.decompress(streamed.body) if encoding == "gzip" else streamed.body) == whole.body
+
+
+async def test_a_long_list_is_written_in_slices_from_its_start(api, make, monkeypatch):
+    for number in range(30):
+        await api.ok("POST", CONFIGS, make.config_map(f"c{number}") | {"data": {"text": "x" * 50_000}})
+    sizes = []
+    next_chunk = LongBody.__anext__
+
+    async def measured(body):
+        chunk = await next_chunk(body)
+        sizes.append(len(chunk))
+        return chunk
+
+    monkeypatch.setattr(LongBody, "__anext__", measured)
+    assert len((await api.get(CONFIGS))["items"]) == 30
+    assert sum(sizes) > rendering.STREAMED_BYTES
+    assert max(sizes) < rendering.STREAMED_BYTES / 2
 
 
 def large_pod(name):

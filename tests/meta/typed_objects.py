@@ -17,7 +17,7 @@ STUB_IMPORTS = """
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NotRequired, ReadOnly, TypedDict
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 """
 MODULE = '''\
 """The run-time side of `built_in.pyi`: the plain constants, and `dict` under the name of each type."""

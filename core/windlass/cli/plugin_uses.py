@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, Self
 
 from windlass.apimachinery.meta import OPERATOR_PREFIX, annotations_of, key_of
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis import resources
 from windlass.cli.local.output import warn

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NotRequired, ReadOnly, TypedDict
 
-from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.resource import Resource
 
 class ManagedFieldsEntry(TypedDict):
     """The fields that one field manager owns. Server-side apply uses this to detect conflicts."""

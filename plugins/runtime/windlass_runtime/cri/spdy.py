@@ -12,7 +12,8 @@ from windlass import RuntimeDriverError
 from windlass.serving.spdy import frames
 from windlass.serving.spdy.frames import Frame, FrameError, FrameReader, FrameType
 from windlass.serving.spdy.headers import HeaderWriter
-from windlass_runtime.lossless_socket import READ_BYTES, connect
+from windlass_runtime.http_upgrade import upgrade
+from windlass_runtime.lossless_socket import READ_BYTES
 
 PROTOCOL = "v4.channel.k8s.io"
 CONNECT_SECONDS = 30.0
@@ -37,28 +38,20 @@ class SpdyConnection:
         parts = urlsplit(url)
         if parts.scheme != "http":
             raise RuntimeDriverError(f"the runtime streams over {parts.scheme}; turn off TLS for its streaming server")
+        address = (parts.hostname or "127.0.0.1", parts.port or 80)
+        headers = {"Host": parts.netloc, "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": PROTOCOL}
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
-                connection = cls(*await connect((parts.hostname or "127.0.0.1", parts.port or 80)), names)
+                connection = cls(*await upgrade(address, parts.path, headers), names)
                 try:
-                    await connection._upgrade(parts.netloc, parts.path)
                     await connection._open_streams()
                 except BaseException:
                     connection.close()
                     raise
-        except (OSError, EOFError, FrameError, asyncio.LimitOverrunError) as error:
+        except (OSError, EOFError, FrameError) as error:
             problem = str(error) or type(error).__name__
             raise RuntimeDriverError(f"cannot connect to the runtime's streams at {parts.netloc}: {problem}") from error
         return connection
-
-    async def _upgrade(self, host: str, path: str) -> None:
-        self._writer.write(
-            f"POST {path} HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
-            f"X-Stream-Protocol-Version: {PROTOCOL}\r\nContent-Length: 0\r\n\r\n".encode()
-        )
-        status = (await self._reader.readuntil(b"\r\n\r\n")).partition(b"\r\n")[0].decode(errors="replace")
-        if status.split()[1:2] != ["101"]:
-            raise ConnectionError(status)
 
     async def _open_streams(self) -> None:
         headers = HeaderWriter()

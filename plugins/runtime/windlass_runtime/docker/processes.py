@@ -12,8 +12,9 @@ from windlass.backoff import Backoff
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ExecResult, ExecTimeoutError
 from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, DockerEngine
-from windlass_runtime.docker.hijack import Connection, open_stream
+from windlass_runtime.docker.hijack import open_stream
 from windlass_runtime.docker.logs import FrameParser
+from windlass_runtime.http_upgrade import Connection
 from windlass_runtime.read_ahead import Piece, ReadAhead, process_exists
 
 CHUNK = 1 << 16

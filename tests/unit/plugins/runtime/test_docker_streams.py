@@ -10,7 +10,7 @@ import pytest
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ExecTimeoutError
 from windlass_runtime.docker.engine import DockerApiError, NotFound, raise_for
-from windlass_runtime.docker.hijack import open_stream, request_head, status_of
+from windlass_runtime.docker.hijack import open_stream
 from windlass_runtime.docker.processes import DockerStream, Processes
 
 
@@ -64,13 +64,21 @@ async def serve(tmp_path):
 UPGRADED = b"HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"
 
 
-def test_heads():
-    head = request_head("/a", "h", b"{}")
-    assert head.startswith(b"POST /a HTTP/1.1\r\nHost: h\r\n")
-    assert head.endswith(b"Content-Length: 2\r\n\r\n{}")
-    assert status_of(UPGRADED) == 101
-    with pytest.raises(ValueError, match="not HTTP"):
-        status_of(b"SSH-2.0 x y\r\n")
+@pytest.mark.parametrize(
+    ("response", "error", "message"),
+    [
+        (b"HTTP/1.1 404 No\r\nContent-Length: 4\r\n\r\ngone", NotFound, "gone"),
+        (b"HTTP/1.1 404 No\r\nTransfer-Encoding: chunked\r\n\r\n2\r\ngo\r\n2\r\nne\r\n0\r\n\r\n", NotFound, "gone"),
+        (b"SSH-2.0 x y\r\n\r\n", RuntimeDriverError, "not HTTP"),
+    ],
+)
+async def test_a_rejected_upgrade_is_reported_while_the_server_keeps_the_connection(serve, response, error, message):
+    async def script(head, body, reader, writer):
+        writer.write(response)
+        await reader.read()
+
+    with pytest.raises(error, match=message):
+        await open_stream(await serve(script), "/exec/e/start", {})
 
 
 def test_error_statuses_raise_api_errors():

@@ -5,18 +5,17 @@ framework, and the smallest would take 2 MB.
 """
 
 import asyncio
-import io
 import socket
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager, closing, suppress
-from email.message import Message
 from functools import partial
 from http import HTTPStatus
-from http.client import HTTPException, parse_headers, responses
+from http.client import responses
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+import httptools
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
 from windlass.certificates import Reloader
@@ -51,15 +50,29 @@ class Page(NamedTuple):
         return "\r\n".join([*lines, "\r\n"]).encode()
 
 
-Handler = Callable[[Message], Awaitable[Page]]
-"""Takes a request's headers."""
+Handler = Callable[[str], Awaitable[Page]]
+"""Takes a request's Authorization header."""
+
+
+class _Request:
+    """The `on_*` methods are httptools' callbacks."""
+
+    target = b""
+    authorization = ""
+
+    def on_url(self, url: bytes) -> None:
+        self.target = url
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        if name.lower() == b"authorization":
+            self.authorization = value.decode("latin-1")
 
 
 def _error_page(status: HTTPStatus) -> Page:
     return Page(status, f"{status:d}: {status.phrase}".encode())
 
 
-async def _run_checks(checks: Mapping[str, Check], _headers: Message) -> Page:
+async def _run_checks(checks: Mapping[str, Check], _authorization: str) -> Page:
     lines = []
     failed = False
     for name, check in checks.items():
@@ -71,29 +84,32 @@ async def _run_checks(checks: Mapping[str, Check], _headers: Message) -> Page:
     return Page(HTTPStatus.SERVICE_UNAVAILABLE if failed else HTTPStatus.OK, text.encode())
 
 
-async def _read_metrics(access: DelegatedAccess | None, headers: Message) -> Page:
+async def _read_metrics(access: DelegatedAccess | None, authorization: str) -> Page:
     try:
         if access is not None:
-            await access.check(headers.get("Authorization", ""), READ_METRICS)
+            await access.check(authorization, READ_METRICS)
     except ApiError as error:
         return Page(error.code, f"{error.message}\n".encode())
     return Page(HTTPStatus.OK, generate_latest(ProcessMetrics()), CONTENT_TYPE_LATEST)
 
 
 async def _page_for(handlers: Mapping[str, Handler], head: bytes) -> Page:
-    request = io.BytesIO(head)
+    request = _Request()
+    parser = httptools.HttpRequestParser(request)
     try:
-        method, target, _version = request.readline().decode("ascii").split()
-        path = urlsplit(target).path
-        headers = parse_headers(request)
-    except ValueError, HTTPException:
+        with suppress(httptools.HttpParserUpgrade):  # `curl --http2` offers one
+            parser.feed_data(head)
+        path = urlsplit(request.target.decode("ascii")).path
+    except ValueError, httptools.HttpParserError:
+        return _error_page(HTTPStatus.BAD_REQUEST)
+    if parser.get_http_version() == "0.9":  # a request line without a version
         return _error_page(HTTPStatus.BAD_REQUEST)
     if path not in handlers:
         return _error_page(HTTPStatus.NOT_FOUND)
-    if method not in ("GET", "HEAD"):
+    if parser.get_method() not in (b"GET", b"HEAD"):
         return _error_page(HTTPStatus.METHOD_NOT_ALLOWED)
     try:
-        return await handlers[path](headers)
+        return await handlers[path](request.authorization)
     except Exception:  # a plugin's collector, for example
         log.exception("probe_failed", path=path)
         return _error_page(HTTPStatus.INTERNAL_SERVER_ERROR)

@@ -58,6 +58,7 @@ async def response_to(port, request):
     [
         (b"GET /livez HTTP/1.1", b"[+]ping ok\n"),
         (b"GET /livez HTTP/1.0", b"[+]ping ok\n"),
+        (b"GET /livez HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c", b"[+]ping ok\n"),
         (b"HEAD /livez HTTP/1.1", b""),
         (b"GET /livez", b"400: Bad Request"),
         (b"GET /\xff HTTP/1.1", b"400: Bad Request"),

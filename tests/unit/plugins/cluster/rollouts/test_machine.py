@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.support.oidc import providing
 from tests.support.small_wheels import write_wheel
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.rollout_default import Default, note_new_machine
@@ -51,6 +52,19 @@ def test_a_file_with_another_hash_is_not_kept(tmp_path):
     assert download(tmp_path, lambda _file: [b"ri", b"ght"], file).read_bytes() == b"right"
     with pytest.raises(RolloutError, match="not a file name"):
         download(tmp_path, lambda _file: [b"right"], replace(file, name="../sample.whl"))
+
+
+def test_a_large_file_comes_from_an_index_that_the_machine_trusts(tmp_path, monkeypatch):
+    with providing(tmp_path) as index:
+        index.documents["/sample.whl"] = 12345
+        file = File("sample.whl", hashlib.sha256(b"12345").hexdigest(), 5, f"{index.url}/sample.whl")
+        with pytest.raises(RolloutError, match="certificate verify failed"):
+            download(tmp_path, None, file)
+        monkeypatch.setenv("SSL_CERT_FILE", index.options["ca_file"])
+        for url, cause in ((f"{index.url}/missing", "503"), (tmp_path.as_uri(), "must start with https")):
+            with pytest.raises(RolloutError, match=f"cannot download sample.whl: .*{cause}"):
+                download(tmp_path, None, replace(file, url=url))
+        assert download(tmp_path, None, file).read_bytes() == b"12345"
 
 
 def test_a_download_is_limited_and_not_repeated(tmp_path):

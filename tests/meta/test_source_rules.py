@@ -1,4 +1,4 @@
-"""Modules are named after their job, and no handler hides every error."""
+"""Modules are named after their job, no handler hides every error, and no further HTTP client appears."""
 
 import ast
 from pathlib import Path
@@ -8,6 +8,13 @@ import pytest
 ROOT = Path(__file__).parents[2]
 SOURCE = [path for part in ("core", "hostagent", "plugins") for path in sorted((ROOT / part).rglob("*.py"))]
 FORBIDDEN_NAMES = {"utils", "helpers", "common", "base", "misc"}
+HTTP_LIBRARIES = {
+    "requests": ("windlass_network/acme/", "windlass_runtime/docker/sdk"),
+    "httptools": ("windlass/client/access/", "windlass/serving/", "/probes", "windlass_runtime/http_upgrade.py"),
+    "python_socks": ("windlass/client/socks.py",),
+    **dict.fromkeys(("h11", "httpcore", "httpx", "urllib3"), ()),
+}
+"""Where each may be imported. docs/reference/architecture.md gives the reasons."""
 
 
 def statements(node):
@@ -25,6 +32,15 @@ def nodes():
 
 def test_files_are_well_named():
     assert [path for path in SOURCE if FORBIDDEN_NAMES & {path.stem, path.parent.name}] == []
+
+
+@pytest.mark.long
+def test_other_code_uses_aiohttp_or_the_standard_library(nodes):
+    imports = [(path, node.module or "") for path, node in nodes if isinstance(node, ast.ImportFrom)]
+    imports += [(path, alias.name) for path, node in nodes if isinstance(node, ast.Import) for alias in node.names]
+    for path, module in imports:
+        places = HTTP_LIBRARIES.get(module.partition(".")[0])
+        assert places is None or any(place in str(path) for place in places), f"{path} imports {module}"
 
 
 @pytest.mark.long

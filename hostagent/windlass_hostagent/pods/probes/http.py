@@ -1,7 +1,6 @@
 """HTTP GET for probes and hooks: one connection, a limited response, no redirects to other hosts, no certificate check.
 
-An HTTP client library is not used: hundreds of pods are probed continuously, and a probe must not keep state, follow a
-redirect to another host, or read without a limit.
+docs/reference/architecture.md gives the reason why it does not use aiohttp.
 """
 
 import re

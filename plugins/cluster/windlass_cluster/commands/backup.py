@@ -162,6 +162,9 @@ def restore(file: Path, *, dry_run: bool, passphrase_file: Path | None, **option
     recorded_store = getattr(Cluster.load(request.data_dir), "store", "")
     same = "" if request.store in ("", recorded_store) else " and the same --store"
     click.echo(f"restored {' and '.join(parts)}; start the cluster with `windlass up`{same}")
+    if planned.undo_command:
+        note = " with the same --store" if same else ""
+        click.echo(f"to get the replaced objects back, run `{planned.undo_command}`{note}")
 
 
 @click.command("reset-identity")

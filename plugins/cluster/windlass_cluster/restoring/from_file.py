@@ -26,6 +26,7 @@ from windlass_cluster.restoring.keys import KeyAction, KeyChoice
 from windlass_cluster.restoring.present import Present, copy_path, read_present, save_copy
 from windlass_cluster.restoring.preview import preview_directory, using_plugins_of
 from windlass_cluster.restoring.rules import Rules, load_plugins
+from windlass_cluster.restoring.undoing import save_replaced
 from windlass_cluster.restoring.wording import describe_plan
 from windlass_cluster.rollouts.restoring import preview_plugins, restore_plugins
 from windlass_cluster.store.access import StoreAccess
@@ -78,6 +79,9 @@ class FileRestore:
         self._configured = preview or request.data_dir
         self._rules: Rules | None = None
         self._keys = KeyAction.SKIP
+        self._replaced: Mapping[str, bytes] = {}
+        self.undo_command = ""
+        """Set by `apply`, if it has replaced any objects."""
         self._restore = Restore(
             objects=objects,
             backup=objects.unedited(),
@@ -106,6 +110,7 @@ class FileRestore:
             if request.keys_only:
                 return describe_plan(replace(restore, present=None))
             self._check_store(present)
+            self._replaced = present.values if present.is_occupied else {}
             self._rules = Rules(load_plugins(access.config), self._objects.saved)
             if request.planned:
                 return []
@@ -176,6 +181,8 @@ class FileRestore:
         data_dir = request.data_dir
         label = SystemClock().now().strftime("%Y%m%dT%H%M%S.%fZ")
         data_dir.prepare()
+        if self._replaced:
+            self.undo_command = save_replaced(data_dir, self._replaced, label)
         copy_at = ""
         if self._restore.present and not request.keys_only:
             save_copy(data_dir, self._restore.present)

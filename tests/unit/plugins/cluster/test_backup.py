@@ -68,7 +68,9 @@ def test_there_and_back(filled, tmp_path):
     with pytest.raises(BackupError, match="--force"):
         run("restore", file, "--data-dir", tmp_path / "new")
     told = run("restore", file, "--data-dir", tmp_path / "new", "--force", "--store", "sqlite").output
-    assert told.endswith("start the cluster with `windlass up` and the same --store\n")
+    result, undo = told.splitlines()
+    assert result.endswith("start the cluster with `windlass up` and the same --store")
+    assert undo.endswith("` with the same --store")
 
 
 def test_the_api_servers_of_a_backup_are_not_restored_as_endpoints(filled, tmp_path):

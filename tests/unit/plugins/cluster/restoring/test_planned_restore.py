@@ -4,6 +4,7 @@ import asyncio
 import base64
 import hashlib
 import io
+import shlex
 import shutil
 import sys
 import tomllib
@@ -15,7 +16,7 @@ from tests.support.command_line import run_windlass
 from tests.support.repository import ROOT
 from tests.support.restores import item, restore_of, state
 from tests.support.small_wheels import write_wheel
-from windlass.apis.resources import CONFIGMAPS, SECRETS
+from windlass.apis.resources import CONFIGMAPS, NAMESPACES, SECRETS
 from windlass.auth.pki import authority_hashes
 from windlass.auth.service_accounts.keys import load_or_create
 from windlass.cli.local.datadir import DataDir
@@ -92,6 +93,28 @@ def machine(tmp_path, monkeypatch):
     machine.run("backup", "--include-keys")
     machine.stored(state().encoded() | identity)
     return machine
+
+
+@pytest.mark.parametrize("cluster_uid", ["", "another cluster"])
+def test_each_restore_prints_the_command_that_undoes_it(machine, cluster_uid):
+    newer = state(item(SECRETS, "shop/newer", data={"password": "c3dvcmRmaXNo"}))
+    if cluster_uid:
+        newer.get(NAMESPACES, "kube-system")["metadata"]["uid"] = cluster_uid
+    before = machine.stored(newer.encoded())
+    undo = machine.run("restore", "--force").stdout.split("`")[-2]
+    machine.run("restore", "--force")
+    assert not any("newer" in key for key in machine.stored())
+    assert not any(b"c3dvcmRmaXNo" in path.read_bytes() for path in (machine.root / "store-backups").iterdir())
+    run_windlass(shlex.split(undo)[1:], raises=True)
+    assert before.items() <= machine.stored().items()
+
+
+def test_nothing_is_restored_if_the_replaced_objects_cannot_be_saved(machine):
+    before = machine.stored()
+    (machine.root / "store-backups").touch()
+    with pytest.raises(BackupError, match="Nothing was restored"):
+        machine.run("restore", "--force")
+    assert machine.stored() == before
 
 
 def test_a_dry_run_prints_the_plan_that_the_restore_follows(machine):

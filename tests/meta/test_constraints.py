@@ -23,7 +23,7 @@ def declared():
         project = project_of(folder)
         lines += project["build-system"]["requires"]
         lines += project["project"]["dependencies"]
-    return lines
+    return [line for line in lines if not line.startswith("windlass-orchestrator")]
 
 
 def applicable(lines, environment):

@@ -12,6 +12,7 @@ from setuptools.config.expand import find_packages
 
 from tests.support.addons import ADDONS, NAMES, packages_of, project_of
 from tests.support.repository import ROOT
+from windlass.version import OWN_DISTRIBUTION
 
 IMPORT = re.compile(r"^ *(?:from ([\w.]+) import [\w(]|import ([\w.]+)(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 ADDON_OF = {package.name: name for name in NAMES for package in packages_of(ADDONS / name)}
@@ -50,7 +51,16 @@ def settings_of(project):
 def test_an_addons_dependencies_are_the_imported_libraries(name):
     project = project_of(ADDONS / name)["project"]
     optional = [line for lines in project.get("optional-dependencies", {}).values() for line in lines]
-    assert names([*project["dependencies"], *optional]) == libraries_of(ADDONS / name)
+    assert names([*project["dependencies"], *optional]) - {OWN_DISTRIBUTION} == libraries_of(ADDONS / name)
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_only_an_extension_is_published_and_depends_on_windlass(name):
+    """Windlass has a built-in add-on's files, so no installer may bring both together."""
+    document = project_of(ADDONS / name)
+    is_built_in = settings_of(document).get("built-in", True)
+    assert ("Private :: Do Not Upload" in document["project"].get("classifiers", ())) == is_built_in
+    assert (OWN_DISTRIBUTION in names(document["project"]["dependencies"])) != is_built_in
 
 
 def test_cores_dependencies_are_the_imported_libraries():

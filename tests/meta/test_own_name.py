@@ -11,7 +11,7 @@ from windlass.cli.scaffold import SUMMARIES, Scaffold
 ROOT = Path(__file__).parents[2]
 NAME = r"windlass(?![\w./:@-]| @| plugins)"
 REQUESTS = re.compile(
-    rf"""(?<!Do\ not\ run\ `)\b(?:pip[3x]?|uv(?:\ pip|\ tool)?|poetry|pdm)\ (?:install|add|download|wheel|run|inject)
+    rf"""\b(?:pip[3x]?|uv(?:\ pip|\ tool)?|poetry|pdm)\ (?:install|add|download|wheel|run|inject)
         \ (?:[^\s#`;&|]+\ )*?["']?{NAME}
     | \buvx\ {NAME}
     | (?<![\w.-])windlass(?:\[[a-z,]+\]|\ ?[<>~=]=\ ?\d)
@@ -49,10 +49,10 @@ def test_no_file_requests_windlass_from_an_index():
 
 
 @pytest.mark.parametrize("kind", SUMMARIES)
-def test_a_new_plugin_states_its_minimum_version_instead(tmp_path, kind):
+def test_a_new_plugin_depends_on_the_distribution(tmp_path, kind):
     paths = Scaffold(kind, "mine").write(tmp_path)
     assert [path for path in paths if requests_in(path)] == []
-    assert "\nwindlass_minimum_version = " in (tmp_path / "mine/windlass_mine/plugin.py").read_text()
+    assert 'dependencies = ["windlass-orchestrator>=' in (tmp_path / "mine/pyproject.toml").read_text()
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,7 @@
 """Install and uninstall distributions in Windlass's own environment, with pip or uv.
 
-Package indexes have an unrelated project named `windlass`, and older plugins depend on that name. A version constraint
-still lets an installer query the index, and reinstall from it. So dependencies are first resolved against a placeholder
-wheel, without installing anything, and then installed without Windlass. The same dry run shows whether a library
-would change to a version that an installed plugin rejects.
+Constraints keep Windlass and its libraries at versions that it supports. A dry run shows whether a library would change
+to a version that an installed plugin rejects.
 """
 
 import json
@@ -12,15 +10,12 @@ import re
 import shutil
 import subprocess
 import sys
-import zipfile
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from importlib import metadata
 from importlib.util import find_spec
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
 
 from packaging.utils import canonicalize_name
 
@@ -32,9 +27,14 @@ from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
 from windlass.files import staging_directory
 from windlass.plugin.loading.installation import check_packages
-from windlass.plugin.loading.requirements import Packages, read_packages
-from windlass.version import OWN_DISTRIBUTION, __version__
+from windlass.plugin.loading.requirements import NEEDS_FORMER_NAME, Packages, read_packages
+from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION, __version__
 
+REINSTALLING = frozenset({"--force-reinstall", "--reinstall", "--ignore-installed", "-I"})
+"""These options would also replace Windlass, so they apply only to the requested distributions."""
+UPGRADING = frozenset({"--upgrade", "-U"})
+NO_FORMER_NAME = f"{FORMER_DISTRIBUTION}<0"
+"""No version meets this constraint, so nothing can bring in the unrelated project."""
 _UV_CHANGE = re.compile(
     r"^ \+ (?P<name>[\w.-]+)(==(?P<version>\S+)| @ (\S*/[\w.]+-(?P<wheel_version>[^-/]+)-[^/]*\.whl$)?)", re.MULTILINE
 )
@@ -42,15 +42,6 @@ _UV_CHANGE = re.compile(
 
 class UnresolvedError(Exception):
     """A dry run has failed. The message is the installer's."""
-
-
-@dataclass(frozen=True, slots=True)
-class Plan:
-    """What an installer would do. Only pip needs the `dependencies` named, and the `unpinned` ones have a URL."""
-
-    changes: Changes
-    dependencies: Sequence[str] = ()
-    unpinned: Collection[str] = ()
 
 
 def install(requirements: Sequence[str]) -> None:
@@ -63,48 +54,36 @@ def install(requirements: Sequence[str]) -> None:
     packages = machine.packages()
     with TemporaryDirectory(dir=staging_directory()) as temporary:
         directory = Path(temporary)
-        # Without these, a plugin could replace a library with a version that Windlass does not support.
-        libraries = [line for line in metadata.requires(OWN_DISTRIBUTION) or () if "extra ==" not in line]
-        # The local version label makes pip report the wheel even if Windlass is installed.
-        wheel = write_placeholder(directory, OWN_DISTRIBUTION, f"{__version__}+installed")
-        placeholder = f"{OWN_DISTRIBUTION} @ {wheel.as_uri()}"
+        own = metadata.distribution(OWN_DISTRIBUTION)
+        libraries = [line for line in own.requires or () if "extra ==" not in line]
         constraints = directory / "constraints.txt"
-        _add_lines(constraints, [placeholder, *libraries])
+        _add_lines(constraints, [f"{OWN_DISTRIBUTION}=={own.version}", NO_FORMER_NAME, *libraries])
         constrained = [*command, "--constraint", str(constraints)]
-        requested = _check_contents([*constrained, *requirements], directory / "trial", packages)
+        arguments = [word for word in requirements if word not in REINSTALLING]
+        requested = _check_contents([*constrained, *arguments], directory / "trial", packages)
         if command[0] == OWN_PYTHON:
-            resolve = partial(_resolve_with_pip, [*constrained, *requirements], directory / "report.json")
+            resolve = partial(_resolve_with_pip, [*constrained, *arguments], directory / "report.json")
         else:
-            resolve = partial(_resolve_with_uv, [*constrained, "--dry-run", *requirements], requested)
-        plan = _plan_without_conflicts(resolve, constraints, packages, machine.from_cluster())
-        for effect in find_side_effects(packages, plan.changes):
+            if not UPGRADING.isdisjoint(arguments):  # unlike pip, uv would also upgrade all of Windlass's libraries
+                arguments = [word for word in arguments if word not in UPGRADING]
+                arguments += [f"--upgrade-package={name}" for name in requested]
+            resolve = partial(_resolve_with_uv, [*constrained, "--dry-run", *arguments], requested)
+        changes = _plan_without_conflicts(resolve, constraints, packages, machine.from_cluster())
+        if OWN_DISTRIBUTION in changes:
+            raise PluginError("nothing was installed: this would replace Windlass itself; use `windlass upgrade`")
+        for effect in find_side_effects(packages, changes):
             warn(effect)
-        if command[0] == OWN_PYTHON:
-            # Without dependencies, pip would take the latest version even where it has just resolved an earlier one.
-            versions = {name: packages[name].version for name in requested if name in packages} | dict(plan.changes)
-            pins = directory / "pins.txt"
-            _add_lines(pins, [f"{name}=={version}" for name, version in versions.items() if name not in plan.unpinned])
-            run(*command, "--constraint", str(pins), "--no-deps", *requirements, *plan.dependencies)
-        else:
-            (directory / "overrides.txt").write_text(f"{OWN_DISTRIBUTION}; sys_platform == 'never'")
-            run(*constrained, "--override", str(directory / "overrides.txt"), *requirements)
+        run(*constrained, *arguments)
+        if not REINSTALLING.isdisjoint(requirements):
+            # Without dependencies, an installer would take the latest version instead of the one that it has resolved.
+            installed = machine.in_environment()
+            _add_lines(constraints, [f"{name}=={installed[name].version}" for name in requested if name in installed])
+            run(*constrained, "--no-deps", *requirements)
 
 
 def _add_lines(path: Path, lines: Iterable[str]) -> None:
     with path.open("a") as file:
         file.writelines(f"{line}\n" for line in lines)
-
-
-def write_placeholder(directory: Path, name: str, version: str) -> Path:
-    """Write a wheel without contents or dependencies, which a resolver takes instead of querying an index."""
-    stem = f"{name.replace('-', '_')}-{version}"
-    path = directory / f"{stem}-py3-none-any.whl"
-    info = f"{stem}.dist-info"
-    with zipfile.ZipFile(path, "w") as wheel:
-        wheel.writestr(f"{info}/METADATA", f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n")
-        wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
-        wheel.writestr(f"{info}/RECORD", "")
-    return path
 
 
 def _check_contents(command: Sequence[str], target: Path, packages: Packages) -> Packages:
@@ -125,34 +104,36 @@ def _check_contents(command: Sequence[str], target: Path, packages: Packages) ->
 
 
 def _plan_without_conflicts(
-    resolve: Callable[[], Plan], constraints: Path, packages: Packages, from_cluster: Packages
-) -> Plan:
+    resolve: Callable[[], Changes], constraints: Path, packages: Packages, from_cluster: Packages
+) -> Changes:
     """Resolve, and again under each requirement that the result would break. Raises PluginError.
 
     Constraining everything at once would keep a plugin from being upgraded together with its libraries.
     """
     try:
-        plan = resolve()
+        changes = resolve()
     except UnresolvedError as error:
         progress(str(error).rstrip())
+        if NO_FORMER_NAME in str(error):
+            raise PluginError(f"nothing was installed: {NEEDS_FORMER_NAME}") from None
         raise PluginError(
             "nothing was installed; see the installer's error above. If the plugin does not support Windlass "
-            f"{__version__}, install another version of the plugin, or upgrade Windlass from its repository"
+            f"{__version__}, install another version of the plugin, or run `windlass upgrade`"
         ) from None
     avoided: list[Conflict] = []
-    while conflicts := find_conflicts(packages, from_cluster, plan.changes):
+    while conflicts := find_conflicts(packages, from_cluster, changes):
         lines = {conflict.constraint for conflict in conflicts} - {conflict.constraint for conflict in avoided}
         avoided += conflicts
         if not lines:
             raise _conflict_error(avoided)
         _add_lines(constraints, sorted(lines))
         try:
-            plan = resolve()
+            changes = resolve()
         except UnresolvedError:
             raise _conflict_error(avoided) from None
     for conflict in avoided:
         warn(f"other versions than the latest were chosen, because {conflict.reason}")
-    return plan
+    return changes
 
 
 def _conflict_error(conflicts: Iterable[Conflict]) -> PluginError:
@@ -163,17 +144,20 @@ def _conflict_error(conflicts: Iterable[Conflict]) -> PluginError:
     )
 
 
-def _resolve_with_pip(command: Sequence[str], report_path: Path) -> Plan:
-    messages = _resolve([*command, "--dry-run", "--report", str(report_path)])
-    if messages:  # such as an extra that does not exist, which the installation itself no longer sees
-        progress(messages.rstrip())
+def _resolve_with_pip(command: Sequence[str], report_path: Path) -> Changes:
+    log = report_path.with_suffix(".log")
+    try:
+        _resolve([*command, "--dry-run", "--report", str(report_path), "--log", str(log)])
+    except UnresolvedError as error:
+        # With --quiet, only the log has the requirements that conflict.
+        logged = log.read_text(errors="replace") if log.exists() else ""
+        causes = re.findall(r"^\S+( {5}(?:\S+ \S+ depends on|The user requested) .*\n)", logged, re.MULTILINE)
+        raise UnresolvedError("".join([str(error), *dict.fromkeys(causes)])) from None
     report = json.loads(report_path.read_text())
-    items = {canonicalize_name(item["metadata"]["name"]): item for item in report["install"]}
-    changes = {str(name): item["metadata"]["version"] for name, item in items.items() if name != OWN_DISTRIBUTION}
-    return Plan(changes, _dependencies(report), [name for name, item in items.items() if item["is_direct"]])
+    return {canonicalize_name(item["metadata"]["name"]): item["metadata"]["version"] for item in report["install"]}
 
 
-def _resolve_with_uv(command: Sequence[str], requested: Packages) -> Plan:
+def _resolve_with_uv(command: Sequence[str], requested: Packages) -> Changes:
     """Read the changes from uv's messages, which name no version for a URL or a path."""
     output = _resolve([word for word in command if word not in ("--quiet", "-q", "-qq")])
     changes = {}
@@ -182,9 +166,9 @@ def _resolve_with_uv(command: Sequence[str], requested: Packages) -> Plan:
         version = found["version"] or found["wheel_version"]
         if not version and name in requested:
             version = requested[name].version
-        if version and name != OWN_DISTRIBUTION:
+        if version:
             changes[name] = version
-    return Plan(changes)
+    return changes
 
 
 def _resolve(command: Sequence[str]) -> str:
@@ -198,27 +182,6 @@ def _resolve(command: Sequence[str]) -> str:
     if done.returncode:
         raise UnresolvedError(output)
     return output
-
-
-def _dependencies(report: Mapping[str, Any]) -> list[str]:
-    """Return what pip's installation report adds to the requested distributions, apart from Windlass."""
-    pinned = []
-    for item in report["install"]:
-        name = item["metadata"]["name"]
-        if name.lower() == OWN_DISTRIBUTION:
-            if item.get("requested"):
-                raise PluginError(f"remove {name} from the requirements; upgrade Windlass from its repository instead")
-        elif not item.get("requested"):
-            source = f" @ {_url(item['download_info'])}" if item["is_direct"] else f"=={item['metadata']['version']}"
-            pinned.append(name + source)
-    return pinned
-
-
-def _url(download: Mapping[str, Any]) -> str:
-    url: str = download["url"]
-    if repository := download.get("vcs_info"):
-        url = f"{repository['vcs']}+{url}@{repository['commit_id']}"
-    return f"{url}#subdirectory={download['subdirectory']}" if "subdirectory" in download else url
 
 
 def uninstall(distribution: str) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 from string import Template
 
 from windlass.errors import PluginError
-from windlass.version import __version__, commit
+from windlass.version import OWN_DISTRIBUTION, __version__, commit
 
 TEMPLATES = Path(__file__).parent / "templates"
 SUFFIX = ".tmpl"
@@ -95,6 +95,8 @@ class Scaffold:
             )
         if self.name.startswith("windlass-"):
             raise PluginError(f"{self.name!r}: omit the prefix `windlass-`; it is added to the distribution's name")
+        if f"windlass-{self.name}" == OWN_DISTRIBUTION:
+            raise PluginError(f"{OWN_DISTRIBUTION} is Windlass itself; choose another name")
         if self.name == EXTENSIONS.get(self.kind):
             raise PluginError(f"{self.name!r} is the extension that this plugin needs; name it after your vendor")
         if CONTROL_CHARACTER.search(self.author):

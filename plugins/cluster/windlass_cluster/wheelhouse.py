@@ -10,7 +10,6 @@ from packaging.requirements import Requirement
 from windlass import version
 from windlass.cli.local.output import progress
 from windlass.errors import PluginError
-from windlass.plugin.loading.minimum_version import version_error
 from windlass_cluster.resolving.installed import own_source
 from windlass_cluster.resolving.platforms import OLDEST_GLIBC, Platform, environment_of
 from windlass_cluster.resolving.problem import Request
@@ -39,7 +38,7 @@ class PluginWheels:
 class Wheelhouse:
     """The wheels of a release, which is a text such as `0.6.0 (commit 0123456789ab)`.
 
-    `libraries` has all that an empty virtual environment needs besides the wheel `windlass`, including pip.
+    `libraries` has all that an empty virtual environment needs besides Windlass's wheel, including pip.
     """
 
     release: str
@@ -80,7 +79,7 @@ def collect_wheels(
                 environment = environment_of(platform, {wheel.name: wheel.version for wheel in wheels})
                 resolved.append(resolver.resolve_all(requests, environment))
                 requests = list(map(_with_version, requests, resolved[0], strict=False))
-        by_plugin = [_plugin_wheels(resolutions, release) for resolutions in zip(*resolved, strict=True)]
+        by_plugin = [_plugin_wheels(resolutions) for resolutions in zip(*resolved, strict=True)]
         _check_sizes(by_plugin)
         yield Wheelhouse(str(release), windlass.path, libraries, by_plugin)
 
@@ -91,14 +90,10 @@ def _with_version(request: Request, resolution: Resolution) -> Request:
     return replace(request, requirement=Requirement(f"{request.name}[{extras}]=={resolution.wheels[0].version}"))
 
 
-def _plugin_wheels(resolutions: Sequence[Resolution], release: Release) -> PluginWheels:
-    """Merge a plugin's resolutions, one for each platform. Raises PluginError if the release cannot load it."""
+def _plugin_wheels(resolutions: Sequence[Resolution]) -> PluginWheels:
+    """Merge a plugin's resolutions, one for each platform. Raises PluginError if it is no plugin."""
     first = resolutions[0].wheels[0]
     check_is_plugin(first)
-    for name, minimum in first.minimum_versions().items():
-        error = version_error(minimum, release.version)
-        if error:
-            raise PluginError(f"{name} {error}")
     own = _distinct([resolution.wheels[0] for resolution in resolutions])
     libraries = _distinct([wheel for resolution in resolutions for wheel in resolution.wheels[1:]])
     return PluginWheels(first.name, first.version, resolutions[0].extras, own, libraries)

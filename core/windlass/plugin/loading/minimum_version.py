@@ -1,6 +1,6 @@
 """Check the oldest Windlass that a plugin supports.
 
-A plugin cannot state that as a dependency, because package indexes have an unrelated project of the same name.
+This is for plugin files, which no installer sees. A package depends on `windlass-orchestrator` instead.
 """
 
 import re

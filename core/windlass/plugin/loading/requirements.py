@@ -21,8 +21,12 @@ from windlass.distributions import installed_distributions
 from windlass.errors import PluginError
 from windlass.plugin.files import PluginFile
 from windlass.plugin.loading.entry_points import PROJECT
-from windlass.version import OWN_DISTRIBUTION
+from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION
 
+NEEDS_FORMER_NAME = (
+    f"the plugin or one of its libraries depends on `{FORMER_DISTRIBUTION}`, which is an unrelated project on PyPI. "
+    f"Replace that name with `{OWN_DISTRIBUTION}` in its `dependencies`"
+)
 _SCRIPT_BLOCK = re.compile(r"^# /// script$\s(?P<content>(^#(| .*)$\s)+)^# ///$", re.MULTILINE)
 """The inline metadata of PEP 723."""
 
@@ -139,6 +143,8 @@ def direct_needs(root: Package, owner: Package, extra: str = "") -> Iterator[Nee
     for text in owner.requires:
         with suppress(InvalidRequirement):  # old releases have such lines, which nothing can satisfy
             requirement = Requirement(text)
+            if canonicalize_name(requirement.name) == FORMER_DISTRIBUTION:  # it was installed with an earlier release
+                continue
             if requirement.marker is None or requirement.marker.evaluate({"extra": extra}):
                 yield Need(root, owner, requirement)
 

@@ -11,7 +11,6 @@ from windlass_dns import hooks
 from windlass_dns.names import PLUGIN
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.6.0"
 
 
 class _Hooks:

@@ -10,7 +10,6 @@ from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_notify.names import PLUGIN
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.5.0"
 windlass_requires = ("windlass-diagnosis",)
 
 

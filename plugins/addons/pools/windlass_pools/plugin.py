@@ -12,7 +12,6 @@ from windlass_pools import provider
 from windlass_pools.names import PLUGIN, SCHEDULER_PLUGIN
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.6.0"
 
 
 class _Hooks:

@@ -14,6 +14,7 @@ from packaging.utils import InvalidName, canonicalize_name, parse_wheel_filename
 from packaging.version import InvalidVersion, Version
 
 from windlass.distributions import installed_distributions
+from windlass.version import FORMER_DISTRIBUTION
 
 Environment = Mapping[str, Any]
 """The result of `describe_environment`."""
@@ -84,6 +85,8 @@ def find_mismatch(build: Build, environment: Environment) -> str:
     if not SpecifierSet(build.get("python", "")).contains(python_version(environment)):
         return f"it needs Python {build['python']}, not {python_version(environment)}"
     for requirement in map(Requirement, build.get("provided", ())):
+        if requirement.name == FORMER_DISTRIBUTION:  # an earlier release has recorded the build
+            continue
         found = installed.get(requirement.name)
         if found is None or not requirement.specifier.contains(found, prereleases=True):
             return f"it needs {requirement}, but Windlass's environment has {found or 'no version of it'}"

@@ -12,16 +12,16 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.tags import platform_tags
 from packaging.utils import canonicalize_name
 
-from windlass.cli.installing import write_placeholder
 from windlass.cli.local.output import warn
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin.hostfs.files import staging_directory
-from windlass.version import OWN_DISTRIBUTION
+from windlass.plugin.loading.requirements import NEEDS_FORMER_NAME
+from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION, __version__
 from windlass_cluster.resolving.environments import Environment, describe_platform, supports
 from windlass_cluster.resolving.pip_process import Pip, PipError, without_credentials
 from windlass_cluster.resolving.problem import Problem, Request
 from windlass_cluster.resolving.resolution import Resolution
-from windlass_cluster.resolving.wheels import Wheel
+from windlass_cluster.resolving.wheels import Wheel, write_placeholder
 
 ARCHIVES = (".whl", ".zip", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz", ".tar")
 
@@ -147,6 +147,8 @@ class Resolver:
                 raise PluginError(problem.explain(error)) from None
             resolutions = problem.split(wheels)
             while needed := _first_missing(resolutions):
+                if canonicalize_name(needed.name) == FORMER_DISTRIBUTION:
+                    raise PluginError(NEEDS_FORMER_NAME)
                 # pip does not build a dependency that names a repository or a folder.
                 if not needed.url:
                     raise PluginError(f"pip returned no wheel for {needed.name}; check its configuration")
@@ -159,7 +161,9 @@ class Resolver:
 
     def _download(self, problem: Problem) -> dict[str, Wheel]:
         directory = Path(mkdtemp(dir=self.directory))
-        placeholders = [write_placeholder(directory, name, version) for name, version in problem.placeholders.items()]
+        # With a placeholder for Windlass's former name, pip cannot fetch the unrelated project.
+        versions = {FORMER_DISTRIBUTION: __version__, **problem.placeholders}
+        placeholders = [write_placeholder(directory, name, version) for name, version in versions.items()]
         files = [*placeholders, *(wheel.path for wheel in problem.wheels.values())]
         lines = [*(file.as_uri() for file in files), *(str(request.requirement) for request in problem.requests)]
         (directory / "requirements.txt").write_text("\n".join(lines))
@@ -218,8 +222,8 @@ def _parse(text: str) -> Requirement | None:
 
 
 def _reject_windlass(requirement: Requirement) -> None:
-    if canonicalize_name(requirement.name) == OWN_DISTRIBUTION:
+    if canonicalize_name(requirement.name) in (OWN_DISTRIBUTION, FORMER_DISTRIBUTION):
         raise PluginError(
-            f"package indexes have an unrelated project named {OWN_DISTRIBUTION}; "
-            "to upgrade Windlass, give `windlass upgrade` its wheel, folder or git URL"
+            f"{requirement.name} is not a plugin; to upgrade Windlass, give `windlass upgrade` its wheel, folder or "
+            "git URL"
         )

@@ -12,7 +12,6 @@ from packaging.utils import parse_wheel_filename
 
 from windlass.errors import PluginError
 from windlass.plugin.hookspecs import PROJECT
-from windlass.plugin.loading.minimum_version import minimum_in_text
 
 LOCK_FILE = "windlass_cluster/constraints.txt"
 """Where `setup.py` puts the repository's lock."""
@@ -62,15 +61,21 @@ class Wheel:
         except ValueError as error:
             raise PluginError(f"{self.path.name} has an invalid {LOCK_FILE}: {error}") from None
 
-    def minimum_versions(self) -> dict[str, str | None]:
-        """Return the `windlass_minimum_version` of each plugin."""
-        found = {}
-        with zipfile.ZipFile(self.path) as archive:
-            for plugin, module in self.entry_points.items():
-                stem = module.replace(".", "/")
-                for source in {f"{stem}.py", f"{stem}/__init__.py"}.intersection(archive.namelist()):
-                    found[plugin] = minimum_in_text(archive.read(source).decode(errors="replace"))
-        return found
+
+def write_placeholder(directory: Path, name: str, version: str) -> Path:
+    """Write a wheel without contents or dependencies, which a resolver takes instead of querying an index."""
+    stem = f"{name.replace('-', '_')}-{version}"
+    path = directory / f"{stem}-py3-none-any.whl"
+    files = {
+        "METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n",
+        "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+        "RECORD": "",
+    }
+    with zipfile.ZipFile(path, "w") as wheel:
+        for file, text in files.items():
+            # ZipInfo has a fixed date, so the same arguments give the same hash.
+            wheel.writestr(zipfile.ZipInfo(f"{stem}.dist-info/{file}"), text)
+    return path
 
 
 def _distribution(archive: zipfile.ZipFile) -> metadata.Distribution:

@@ -1,32 +1,28 @@
-"""`windlass plugins install` never asks an index for Windlass, although released plugins depend on its name."""
+"""`windlass plugins install` never takes Windlass, or the unrelated project `windlass`, from an index."""
 
 import shutil
+import sysconfig
 import threading
 import zipfile
 from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
+from uv import find_uv_bin
 
 from tests.integration.core.plugin.conftest import SharedEnvironment
-from windlass.version import __version__
+from tests.support import small_wheels
 
 INSTALL = "import sys; from windlass.cli import installing; {}installing.install(sys.argv[1:])"
-INSTALLERS = {"pip": INSTALL.format(""), "uv": INSTALL.format("installing.find_spec = lambda _name: None; ")}
+WITH_UV = f"installing.find_spec = lambda _name: None; installing._find_uv = lambda: {find_uv_bin()!r}; "
+INSTALLERS = {"pip": INSTALL.format(""), "uv": INSTALL.format(WITH_UV)}
 
 
 def write_wheel(index, name, version, *requirements):
-    path = index / name / f"{name}-{version}-py3-none-any.whl"
-    path.parent.mkdir(parents=True, exist_ok=True)
-    lines = ["Metadata-Version: 2.1", f"Name: {name}", f"Version: {version}", "Provides-Extra: test"]
-    lines += [f"Requires-Dist: {requirement}" for requirement in requirements]
-    info = f"{name}-{version}.dist-info"
-    with zipfile.ZipFile(path, "w") as wheel:
-        wheel.writestr(f"{info}/METADATA", "\n".join(lines) + "\n")
-        wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
-        wheel.writestr(f"{info}/RECORD", "")
-    return path
+    (index / name).mkdir(parents=True, exist_ok=True)
+    return small_wheels.write_wheel(index / name, name, version, *requirements)
 
 
 @contextmanager
@@ -43,19 +39,27 @@ def serving(directory, requested):
             server.shutdown()
 
 
-@pytest.fixture(params=["pip", *(["uv"] if shutil.which("uv") else [])])
+@pytest.fixture(params=INSTALLERS)
 def install(request, tmp_path):
-    """Install from an index that has an empty `windlass` of the same version, and a later one."""
+    """Install from an index that has both names of Windlass."""
     index = tmp_path / "index"
-    write_wheel(index, "windlass", __version__)
     write_wheel(index, "windlass", "99")
-    write_wheel(index, "library", "1", "windlass>=0.1")
+    write_wheel(index, "windlass-orchestrator", "99")
+    write_wheel(index, "library", "1", "windlass-orchestrator>=0.1")
     write_wheel(index, "kazoo", "99")
     direct = write_wheel(tmp_path, "direct", "1")
-    write_wheel(index, "released", "1", "windlass", "library", f"direct @ {direct.as_uri()} ; extra == 'test'")
-    write_wheel(index, "future", "1", "windlass>=99")
+    write_wheel(
+        index, "released", "1", "windlass-orchestrator", "library", f'direct @ {direct.as_uri()} ; extra == "test"'
+    )
+    write_wheel(index, "future", "1", "windlass-orchestrator>=99")
     write_wheel(index, "clashing", "1", "kazoo>=99")
+    write_wheel(index, "outdated", "1", "Windlass>=0.1")
+    write_wheel(index, "indirect", "1", "outdated")
     environment = SharedEnvironment(tmp_path / "environment")
+    (site,) = environment.root.glob("lib/*/site-packages")
+    shared = {folder.name for folder in Path(sysconfig.get_path("purelib")).glob("*.dist-info")}
+    for name in shared if request.param == "uv" else ():  # it does not follow `.pth` files
+        shutil.copytree(Path(sysconfig.get_path("purelib"), name), site / name, ignore=shutil.ignore_patterns("RECORD"))
     inherited = environment.variables.items()
     environment.variables = {name: value for name, value in inherited if not name.startswith(("PIP_", "UV_"))}
     environment.variables |= {"PIP_CONFIG_FILE": "/dev/null", "UV_NO_CONFIG": "1", "no_proxy": "127.0.0.1"}
@@ -65,25 +69,33 @@ def install(request, tmp_path):
         with serving(index, requested) as url:
             command = ["python", "-c", INSTALLERS[request.param], "--no-cache-dir", "--index-url", url, *arguments]
             done = environment.run(*command, check=False, cwd=tmp_path)
-        assert [path for path in requested if "windlass" in path] == []
-        installed = environment.root.glob("lib/*/site-packages/*.dist-info")
+        assert [path for path in requested if "/windlass" in path and ".whl" in path] == []
+        installed = [path for path in site.glob("*.dist-info") if path.name not in shared]
         return sorted(path.name.partition("-")[0] for path in installed), done.stderr
 
     return run
 
 
-@pytest.mark.parametrize("options", [pytest.param([], marks=pytest.mark.long), ["--upgrade", "--force-reinstall"]])
+@pytest.mark.parametrize("options", [[], ["--upgrade", "--force-reinstall"]])
 def test_a_released_plugin_gets_its_other_dependencies(install, tmp_path, options):
     wheel = tmp_path / "index/released/released-1-py3-none-any.whl"
     installed, errors = install(*options, f"{wheel}[test]")
     assert installed == ["direct", "library", "released"], errors
 
 
-@pytest.mark.parametrize("name", ["future", pytest.param("clashing", marks=pytest.mark.long)])
-def test_a_plugin_that_needs_another_version_is_rejected(install, name):
+@pytest.mark.parametrize(
+    ("name", "reason"),
+    [
+        ("future", "windlass-orchestrator>=99"),
+        ("clashing", "kazoo>=99"),
+        ("indirect", "Replace that name with `windlass-orchestrator`"),
+    ],
+)
+def test_a_plugin_that_needs_another_version_or_the_former_name_is_rejected(install, name, reason):
     installed, errors = install("--upgrade", name)
     assert installed == []
     assert "nothing was installed" in errors
+    assert reason in errors
 
 
 def test_a_package_that_windlass_has_is_not_overwritten(install, tmp_path):
@@ -95,6 +107,6 @@ def test_a_package_that_windlass_has_is_not_overwritten(install, tmp_path):
     assert "the package windlass_queues is already a part of Windlass" in errors
 
 
-@pytest.mark.long
-def test_windlass_itself_is_not_upgraded(install):
-    assert install("--upgrade", "windlass")[0] == []
+@pytest.mark.parametrize("name", ["windlass", "windlass-orchestrator"])
+def test_windlass_itself_is_not_upgraded(install, name):
+    assert install("--upgrade", name)[0] == []

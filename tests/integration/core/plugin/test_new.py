@@ -54,7 +54,12 @@ def test_a_type_that_has_a_conformance_suite_runs_it(kind, tmp_path):
 
 @pytest.mark.parametrize(
     ("name", "why"),
-    [("Mine", "not a valid plugin name"), ("../up", "not a valid plugin name"), ("windlass-mine", "omit the prefix")],
+    [
+        ("Mine", "not a valid plugin name"),
+        ("../up", "not a valid plugin name"),
+        ("windlass-mine", "omit the prefix"),
+        ("orchestrator", "is Windlass itself"),
+    ],
 )
 def test_a_bad_name_is_refused(name, why):
     with pytest.raises(PluginError, match=why):

@@ -1,4 +1,4 @@
-"""Windlass and a third party's distribution are built, installed into a fresh environment, used there, and uninstalled."""
+"""pip installs a plugin together with Windlass, from a folder of wheels. tests/reference also installs the libraries."""
 
 import json
 import shutil
@@ -8,19 +8,22 @@ import urllib.request
 
 import pytest
 
+from tests.support.addons import ADDONS, build_wheel, project_of
 from tests.support.fresh import Fresh
 from tests.support.repository import ROOT, declared_dependencies
+from tests.support.small_wheels import write_wheel
+from windlass.cli.scaffold import Scaffold
 from windlass.testing.ports import free_port
 from windlass_cluster.resolving.wheels import Wheel
 
-EXAMPLE = ROOT / "examples/plugins/require-labels"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 SOURCES = ("core", "hostagent", "plugins")
-CONFIG = '[plugins.config.require-labels]\nlabels = ["team", "cost-centre"]\n'
+CONFIG = "[plugins.config.mine]\nmax_replicas = 3\n"
 
 
 @pytest.fixture(scope="module")
-def wheels(tmp_path_factory, build_wheels):
-    """Both wheels, built from copies: a build leaves directories behind."""
+def index(tmp_path_factory, build_wheels):
+    """A folder of wheels, built from copies: a build leaves directories behind."""
     root = tmp_path_factory.mktemp("sources")
     house = root / "windlass"
     for name in SOURCES:
@@ -29,20 +32,23 @@ def wheels(tmp_path_factory, build_wheels):
         shutil.copy(ROOT / name, house / name)
     (house / ".git").mkdir()
     (house / ".git/HEAD").write_text("0123456789abcdef" * 2)
-    example = root / "example"
-    shutil.copytree(EXAMPLE, example, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info", "build"))
-    return {wheel.name.partition("-")[0]: wheel for wheel in build_wheels(house, example)}
+    Scaffold("admission", "mine").write(root)
+    built = build_wheels(house, root / "mine")
+    index = built[0].parent
+    shutil.copy(build_wheel("dns", root), index)
+    write_wheel(index, "future", "1", "windlass-orchestrator>=99", plugin="")
+    return index
 
 
 @pytest.fixture(scope="module")
-def fresh(tmp_path_factory, wheels):
-    """Windlass installed from its wheel. pip fails if the wheel requires anything that is not there."""
-    fresh = Fresh(tmp_path_factory.mktemp("fresh"), declared_dependencies())
-    fresh.pip("install", "--no-index", wheels["windlass_orchestrator"])
+def fresh(tmp_path_factory, index):
+    """It had only libraries, and has been given the plugin's name. pip fails if a wheel requires an undeclared one."""
+    of_dns = [line for line in project_of(ADDONS / "dns")["project"]["dependencies"] if "windlass" not in line]
+    fresh = Fresh(tmp_path_factory.mktemp("fresh"), [*declared_dependencies(), *of_dns])
+    fresh.pip("install", "--no-index", "--find-links", index, "windlass-mine", "windlass-dns")
     return fresh
 
 
-@pytest.mark.long
 def test_it_is_the_wheel_that_is_used(fresh):
     place = fresh.python("-c", "import windlass, windlass_hostagent; print(windlass.__file__)").stdout
     assert place.startswith(str(fresh.root))
@@ -50,6 +56,11 @@ def test_it_is_the_wheel_that_is_used(fresh):
     states = {name: plugin["status"]["state"] for name, plugin in fresh.plugins().items()}
     assert len(states) >= 10
     assert set(states.values()) == {"loaded"}
+
+
+def test_a_plugin_that_needs_a_newer_windlass_gets_pips_error(fresh, index):
+    with pytest.raises(AssertionError, match="No matching distribution found for windlass-orchestrator>=99"):
+        fresh.pip("install", "--no-index", "--find-links", index, "future")
 
 
 def post(fresh, port, path, body):
@@ -68,44 +79,40 @@ def post(fresh, port, path, body):
             return refused.code, json.loads(refused.read())
 
 
-@pytest.mark.long
-def test_install_use_uninstall(fresh, wheels):
-    assert "require-labels" not in fresh.plugins()
-    fresh.pip("install", "--no-index", wheels["windlass_require_labels"])
-    plugin = fresh.plugins()["require-labels"]
-    assert plugin["status"]["state"] == "loaded"
-    assert plugin["status"]["drivers"] == ["admission_plugins/RequireLabels"]
-    assert fresh.windlass("plugins", "info", "require-labels").stdout.startswith("Name:")
-    uses_it(fresh)
+def test_a_cluster_runs_the_plugins_until_they_are_uninstalled(fresh):
+    assert fresh.plugins()["mine"]["status"]["drivers"] == ["admission_plugins/Mine"]
+    assert fresh.windlass("plugins", "info", "mine").stdout.startswith("Name:")
+    check_cluster(fresh)
 
-    fresh.pip("uninstall", "-y", "windlass-require-labels")
-    assert "require-labels" not in fresh.plugins()
+    fresh.pip("uninstall", "-y", "windlass-mine")
+    assert "mine" not in fresh.plugins()
 
 
-def uses_it(fresh):
-    """A whole cluster of the fresh environment obeys the plugin and its configuration; a wrong one is refused."""
+def check_cluster(fresh):
+    """A whole cluster obeys the plugin and its configuration, and serves the extension. A wrong key is rejected."""
     config, port = fresh.root / "windlass.toml", free_port()
     data = ("--data-dir", fresh.root / "data")
     up = ("up", *data, "--port", port, "--runtime", "hollow", "--store", "memory", "--config", config)
-    config.write_text("[plugins.config.require-labels]\nlabel = []\n")
-    refused = fresh.windlass(*up, check=False)
-    assert refused.returncode == 1
-    assert "require-labels" in refused.stderr
+    config.write_text("[plugins.config.mine]\nmax_replica = 3\n")
+    rejected = fresh.windlass(*up, check=False)
+    assert rejected.returncode == 1
+    assert "max_replica" in rejected.stderr
     config.write_text(CONFIG)
     try:
         fresh.windlass(*up)
-        pod = {
-            "metadata": {"name": "p", "labels": {"team": "a"}},
-            "spec": {"containers": [{"name": "c", "image": "i"}]},
-        }
-        code, status = post(fresh, port, "/api/v1/namespaces/default/pods", pod)
-        assert (code, "requires the label 'cost-centre'" in status["message"]) == (422, True)
-        pod["metadata"]["labels"]["cost-centre"] = "7"
-        assert post(fresh, port, "/api/v1/namespaces/default/pods", pod)[0] == 201
+        template = {"metadata": {"labels": {"app": "a"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+        spec = {"replicas": 4, "selector": {"matchLabels": {"app": "a"}}, "template": template}
+        deployment = {"metadata": {"name": "a"}, "spec": spec}
+        code, status = post(fresh, port, DEPLOYMENTS, deployment)
+        assert code == 403
+        assert "4 exceeds the limit of 3" in status["message"]
+        spec["replicas"] = 3
+        assert post(fresh, port, DEPLOYMENTS, deployment)[0] == 201
+        fresh.windlass("get", "dnszones", *data)
     finally:
         fresh.windlass("down", *data, "--purge")
 
 
-@pytest.mark.long
-def test_the_wheel_has_the_lock_for_upgrades(wheels):
-    assert "gunicorn" in {pin.name for pin in Wheel.read(wheels["windlass_orchestrator"]).locked_libraries()}
+def test_the_wheel_has_the_lock_for_upgrades(index):
+    (wheel,) = index.glob("windlass_orchestrator-*.whl")
+    assert "gunicorn" in {pin.name for pin in Wheel.read(wheel).locked_libraries()}

@@ -100,12 +100,16 @@ def test_shared_library_changes_only_with_both_plugins(plan, tmp_path):
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("source", "message"),
-    [(None, "is not a plugin"), ('windlass_minimum_version = "99"', "control: demo requires Windlass 99 or later")],
+    ("requirements", "source", "message"),
+    [
+        ([], None, "is not a plugin"),
+        (["windlass-orchestrator>=99"], "", "demo 1 depends on windlass-orchestrator>=99"),
+        (["windlass"], "", "Replace that name with `windlass-orchestrator`"),
+    ],
 )
-def test_unusable_distribution_is_rejected(plan, tmp_path, source, message):
+def test_unusable_distribution_is_rejected(plan, tmp_path, requirements, source, message):
     with pytest.raises(PluginError, match=message):
-        plan(write_wheel(tmp_path, "demo", "1", plugin=source))
+        plan(write_wheel(tmp_path, "demo", "1", *requirements, plugin=source))
 
 
 def test_windlass_and_its_environment_are_not_replaced(plan, tmp_path):

@@ -55,8 +55,8 @@ def write_project(parent, name, *requirements):
 
 def test_markers_and_tags_are_the_targets(resolver, index):
     dependencies = ["fast", "arm; platform_machine == 'aarch64'", "old; python_version < '3.13'", 'more; extra == "x"']
-    write_wheel(index, "demo", "1.0", *dependencies, "windlass", "click>=8")
-    for name in ("arm", "more", "windlass"):
+    write_wheel(index, "demo", "1.0", *dependencies, "windlass-orchestrator", "click>=8")
+    for name in ("arm", "more", "windlass-orchestrator"):
         write_wheel(index, name, "99")
     for tag in ("cp311-cp311-manylinux_2_17_x86_64", "cp313-cp313-manylinux_2_28_aarch64"):
         write_wheel(index, "fast", "1.0", tag=tag)
@@ -72,8 +72,9 @@ def test_markers_and_tags_are_the_targets(resolver, index):
         "more-99-py3-none-any.whl",
     ]
     build = resolution.as_build()
-    assert build["provided"] == ["click>=8", "windlass"]
+    assert build["provided"] == ["click>=8", "windlass-orchestrator"]
     assert find_mismatch(build, target) == ""
+    assert find_mismatch(build | {"provided": ["windlass>=0.1"]}, target) == ""  # as 0.6.0 has stored it
     assert "with glibc 2.27" in find_mismatch(build, linux("3.13", "aarch64", glibc=27, click="8.1"))
     assert "environment has 7.0" in find_mismatch(build, linux("3.13", "aarch64", click="7.0"))
     assert "environment has 3" in find_mismatch(build, linux("3.13", "aarch64", click="8.1", fast="3"))
@@ -87,9 +88,9 @@ def test_conflict_with_the_environment_is_explained(resolver, index):
         resolve(resolver, wheel, linux(click="8.1"))
 
 
-@pytest.mark.parametrize("text", ["windlass", "Windlass[dev]>=1", "./missing.whl", "a b"])
+@pytest.mark.parametrize("text", ["windlass", "Windlass_Orchestrator[dev]>=1", "./missing.whl", "a b"])
 def test_invalid_request_is_rejected(resolver, text):
-    with pytest.raises(PluginError, match=r"unrelated project|neither a file"):
+    with pytest.raises(PluginError, match=r"is not a plugin|neither a file"):
         resolver.request(text)
 
 
@@ -141,7 +142,7 @@ def test_extra_of_a_provided_library_is_shipped(resolver, index):
     write_wheel(index, "requests", "2.0", 'socks; extra == "socks"')
     write_wheel(index, "requests", "3.0")
     write_wheel(index, "socks", "1.0")
-    wheel = write_wheel(index, "demo", "1.0", "requests[socks]", "windlass[dev]")
+    wheel = write_wheel(index, "demo", "1.0", "requests[socks]", "windlass-orchestrator[dev]")
     assert filenames(resolve(resolver, wheel, linux(requests="2.0")))[1:] == ["socks-1.0-py3-none-any.whl"]
 
 
@@ -212,7 +213,7 @@ def test_environment_without_pip_uses_the_index_of_uv(index, tmp_path, monkeypat
 def test_index_is_not_asked_for_windlass_and_its_credentials_are_not_kept(index, monkeypatch):
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
     (index / "demo").mkdir()
-    wheel = write_wheel(index / "demo", "demo", "1.0", "windlass")
+    wheel = write_wheel(index / "demo", "demo", "1.0", "windlass-orchestrator")
     requested = []
     with serving(index, requested) as url:
         private_url = url.replace("//", "//user:hunter2@")

@@ -17,6 +17,7 @@ from tests.support.repository import ROOT
 from windlass.cli.scaffold import EXTENSIONS, SUMMARIES, WORKFLOW, Scaffold
 from windlass.errors import PluginError
 from windlass.plugin.interfaces.restore import RestoreRules
+from windlass.version import __version__
 
 
 def test_the_next_step_needs_only_windlass_on_the_path(tmp_path):
@@ -165,7 +166,7 @@ def test_the_workflow_installs_the_extension_from_the_clone(new, project, kind):
     new(kind=kind)
     (folder,) = re.findall(r'"\$clone/(plugins/.*)"', (project / WORKFLOW).read_text())
     assert (ROOT / folder / "pyproject.toml").exists()
-    assert metadata(project)["dependencies"] == []
+    assert metadata(project)["dependencies"] == [f"windlass-orchestrator>={__version__},<1"]
 
 
 def test_a_provider_cannot_take_its_extensions_name():

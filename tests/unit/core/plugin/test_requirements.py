@@ -46,7 +46,7 @@ def unmet(*packages):
             "old 1 needs lib through mid 1, but this machine has no lib",
         ),
         (
-            [plugin("windlass-orchestrator", "lib<2"), plugin("old", "windlass-orchestrator"), library("lib", "2")],
+            [plugin("windlass-orchestrator", "lib<2"), plugin("old", "windlass"), library("lib", "2")],
             "windlass-orchestrator 1 needs lib<2, but this machine has lib 2",
         ),
     ],

@@ -7,7 +7,6 @@ from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_pools import Provider, ProviderContext, ProviderRegistration
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.6.0"
 
 
 def _build(context: ProviderContext) -> Provider:

@@ -12,8 +12,7 @@ from windlass.apimachinery.selectors import parse_label_selector
 from windlass.cli.local import output
 from windlass.errors import PluginError
 from windlass.plugin.loading.installation import check_packages
-from windlass.plugin.loading.minimum_version import version_error
-from windlass.version import OWN_DISTRIBUTION
+from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Build, describe_platform, find_mismatch, supports
 from windlass_cluster.resolving.platforms import Platform, environment_of
 from windlass_cluster.resolving.problem import Request
@@ -56,7 +55,7 @@ def check_requests(requests: Sequence[Request]) -> None:
     """Raise PluginError for a request that names Windlass, or the same plugin as another."""
     names = [request.name for request in requests]
     for request in requests:
-        if request.name == OWN_DISTRIBUTION:
+        if request.name in (OWN_DISTRIBUTION, FORMER_DISTRIBUTION):
             raise PluginError(f"{request.source} is Windlass itself; install it with `windlass upgrade`")
         if names.count(request.name) > 1:
             raise PluginError(f"{request.name} is named twice; for several platforms, use its name and --find-links")
@@ -150,8 +149,6 @@ class Planner:
             )
             for resolution in resolutions:
                 self._record(resolution)
-        for request in requests:
-            self._check_minimum_version(self._plan.plugins[request.name], machine)
         _check_versions([self._plan.plugins[plugin.name] for plugin in plugins], machine)
 
     def _narrowed(self, request: Request, machine: Machine) -> Request:
@@ -186,15 +183,6 @@ class Planner:
         self._plan.plugins[root.name] = replace(
             plugin, version=root.version, entry_points=tuple(root.entry_points), builds=builds
         )
-
-    def _check_minimum_version(self, plugin: Plugin, machine: Machine) -> None:
-        if not is_for(plugin, machine):
-            return
-        for wheel in self._wheels_on(plugin, machine):
-            for name, minimum in wheel.minimum_versions().items():
-                error = version_error(minimum, machine.report.version)
-                if error:
-                    raise PluginError(f"{name} {error}")
 
     def _configure(self, names: Sequence[str], sections: Mapping[str, Any]) -> None:
         known = [name for plugin in names for name in self._plan.plugins[plugin].entry_points]

@@ -82,7 +82,7 @@ def test_a_plugin_has_one_version_on_all_platforms_and_only_the_libraries_that_w
     [
         (["compiled>=2"], "", "Windlass's environment has compiled 1"),
         ([], None, "mine 1 is not a plugin"),
-        ([], 'windlass_minimum_version = "2"', "mine requires Windlass 2 or later"),
+        (["windlass-orchestrator>=2"], "", "environment has windlass-orchestrator 1.0"),
     ],
 )
 def test_a_plugin_that_the_site_could_not_install_is_rejected(bundle, tmp_path, requirements, source, error):

@@ -66,10 +66,10 @@ def index(tmp_path):
     ("texts", "options", "message"),
     [
         (["windlass-orchestrator"], {}, "is Windlass itself"),
+        (["windlass"], {}, "is Windlass itself"),
         (["demo", "demo"], {}, "named twice"),
         (["library"], {}, "is not a plugin"),
         (["windlass-queues"], {}, "the package windlass_queues is already a part of Windlass"),
-        (["future"], {}, "requires Windlass 99"),
         (["demo"], {"machines": [machine("control"), machine("odd", cpu="riscv64", demo="1")]}, "odd: demo is inst"),
         (["demo"], {"machines": [machine("odd", cpu="riscv64"), machine("control")]}, "odd: no wheel"),
         (["demo"], {"machines": [machine("worker")], "node_selector": "gpu"}, "no machine that accepts"),
@@ -78,7 +78,6 @@ def index(tmp_path):
 )
 def test_what_cannot_be_installed_is_rejected(index, texts, options, message):
     index.publish("library", plugin=None)
-    index.publish("future", plugin='windlass_minimum_version = "99"')
     index.publish("windlass-queues")
     with pytest.raises(PluginError, match=message):
         index.plan(*texts, **options)

@@ -1,6 +1,8 @@
 """Derive the metadata of the whole from its parts, and record the commit. Everything else is in pyproject.toml."""
 
 import runpy
+import sys
+import sysconfig
 import tomllib
 from collections import defaultdict
 from pathlib import Path
@@ -12,6 +14,18 @@ from setuptools.command.sdist import sdist
 
 VERSION = runpy.run_path("core/windlass/version.py")
 LOCK = "constraints.txt"
+
+
+def _reject_former_distribution() -> None:
+    """Stop the pip and the `windlass upgrade` of an earlier release. Neither would remove that release's files."""
+    if any(Path(sysconfig.get_path("purelib")).glob("windlass-*.dist-info/entry_points.txt")):
+        sys.exit(
+            f"{sys.prefix} has the distribution `windlass`, which has been renamed `windlass-orchestrator`, so "
+            "nothing was installed. Install this release into a new environment with Python 3.14, and run "
+            '`windlass upgrade` or `windlass restart` from there: see "Upgrade from 0.6.0" in '
+            "docs/operate/upgrading.md. If no cluster runs from this environment, run "
+            f"`{sys.executable} -m pip uninstall windlass` instead, and repeat the command."
+        )
 
 
 def _read(path: Path) -> dict[str, Any]:
@@ -76,4 +90,5 @@ class _Sdist(sdist):
         _write_commit(Path(base_dir, "core", "windlass"))
 
 
+_reject_former_distribution()
 setup(cmdclass={"build_py": _BuildPy, "sdist": _Sdist}, package_data=_package_data(), **_metadata())

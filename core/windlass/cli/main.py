@@ -20,6 +20,7 @@ from windlass.cli.short_writes import complete_short_writes
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
 from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import collecting_for_command, seldom_collecting
+from windlass.plugin.loading.entry_points import check_sole_owner
 from windlass.plugin.loading.reserved import is_reserved
 from windlass.plugin.registration import CommandRegistration
 from windlass.serving import oom
@@ -252,6 +253,7 @@ def main(run: Callable[..., Any] = cli.main) -> None:
     sys.excepthook = filtered_output()(sys.excepthook)
     with filtered_output(), oom.as_server() if _is_server() else oom.as_command():
         try:
+            check_sole_owner()
             run(prog_name="windlass")
         except WindlassError as error:
             hints = (f"hint: {line}" for line in getattr(error, "hint", "").splitlines())

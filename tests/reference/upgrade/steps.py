@@ -69,7 +69,7 @@ def upgrade(cluster):
 def go_back(cluster):
     for machine in (cluster.worker, cluster.server):
         for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
-            if "/pip install" in line:
+            if "/pip " in line:
                 machine(f"ln -sf {machine.previous} {machine.command}")
             else:
                 machine(line)

@@ -12,7 +12,8 @@ from contextlib import suppress
 from importlib.machinery import PathFinder
 from pathlib import Path
 
-from windlass.version import OWN_DISTRIBUTION
+from windlass.errors import ConfigError
+from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION
 
 PROJECT = "windlass"
 """The entry point group of plugins. It is also in `hookspecs`, which imports far more."""
@@ -44,6 +45,19 @@ def has_third_party_entry_points() -> bool:
 
     own = set(metadata.distribution(OWN_DISTRIBUTION).entry_points)
     return not own.issuperset(installed_entry_points(PROJECT))
+
+
+def check_sole_owner() -> None:
+    """Raise ConfigError if Windlass was installed over its former name, which installers do not notice."""
+    folders = list(_metadata_folders())
+    for own in filter(_is_own, folders):
+        prefix = f"{own.rpartition('/')[0]}/{FORMER_DISTRIBUTION}-"
+        if any(folder.startswith(prefix) and f"[{PROJECT}]" in _read(folder) for folder in folders):
+            raise ConfigError(
+                f"the distributions {FORMER_DISTRIBUTION} and {OWN_DISTRIBUTION} own the same files in {sys.prefix}. "
+                f"Run `{sys.executable} -m pip uninstall {FORMER_DISTRIBUTION} {OWN_DISTRIBUTION}` (or `uv pip "
+                "uninstall`), and install Windlass again"
+            )
 
 
 def _is_path_plain() -> bool:

@@ -7,8 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from windlass.errors import ConfigError
 from windlass.plugin import hookspecs
-from windlass.plugin.loading.entry_points import PROJECT, has_third_party_entry_points, own_entry_points
+from windlass.plugin.loading.entry_points import (
+    PROJECT,
+    check_sole_owner,
+    has_third_party_entry_points,
+    own_entry_points,
+)
 
 PLUGIN = "[windlass]\nmine = mine\n"
 
@@ -42,6 +48,15 @@ def test_distribution_in_a_folder(tmp_path, monkeypatch, entry, folder, entry_po
     install(tmp_path / entry / folder, entry_points)
     monkeypatch.syspath_prepend(tmp_path / entry)
     assert has_third_party_entry_points() is expected
+
+
+def test_two_distributions_with_the_same_files_are_reported(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    install(tmp_path / "windlass-0.6.0.dist-info", PLUGIN)
+    check_sole_owner()  # as during an upgrade, when the new release has its own folder
+    install(tmp_path / "windlass_orchestrator-0.7.0.dist-info", PLUGIN)
+    with pytest.raises(ConfigError, match="pip uninstall windlass windlass-orchestrator`"):
+        check_sole_owner()
 
 
 def test_distribution_in_an_archive(tmp_path, monkeypatch):

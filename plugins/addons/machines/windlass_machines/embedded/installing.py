@@ -56,6 +56,15 @@ def install(bundle: Bundle, prefix: Path, bin_dir: Path, *, replaces: bool) -> N
     report(f"Windlass {bundle.manifest.release} is installed in {prefix}")
 
 
+def install_temporarily(bundle: Bundle, prefix: Path) -> Path:
+    """Install the bundle's release into a new directory, and return its command. Raises BundleError and OSError."""
+    names = (bundle.manifest.windlass, *_choose_target(bundle.manifest).libraries)
+    venv.create(prefix, symlinks=True)
+    wheels = [bundle.extract(name, prefix) for name in names]
+    _run_pip(prefix, wheels, "install", "--no-deps", "--no-compile", *wheels)
+    return prefix / "bin/windlass"
+
+
 def _choose_target(manifest: Manifest) -> Target:
     if sys.platform != "linux":
         raise BundleError("a bundle installs Windlass only on Linux; install it with pip or uv here")
@@ -111,7 +120,7 @@ def _create(bundle: Bundle, prefix: Path, wheels: Sequence[Path]) -> None:
         elif left_over != marker:
             left_over.unlink()
     venv.create(prefix, symlinks=True)  # with pip, this would need Debian's python3-venv
-    _run_pip(prefix, wheels)
+    _run_pip(prefix, wheels, "install", "--no-deps", *wheels)
     release_of(prefix / "bin/windlass")
     os.sync()
     marker.unlink()
@@ -125,7 +134,8 @@ def _replace(bundle: Bundle, prefix: Path, wheels: Sequence[Path]) -> None:
     if (site / UPGRADE_SWITCH).exists():
         raise BundleError(f"`windlass upgrade` is changing {prefix}; wait for it, or run `windlass upgrade --cancel`")
     progress(f"Replacing the installation with Windlass {bundle.manifest.release}")
-    _run_pip(prefix, wheels, "--force-reinstall")
+    _run_pip(prefix, wheels, "uninstall", "--yes", "windlass")  # the name of the distribution before 0.7.0
+    _run_pip(prefix, wheels, "install", "--no-deps", "--force-reinstall", *wheels)
     os.sync()
     progress("If Windlass runs on this machine, run `windlass plugins check` and `windlass restart`")
 
@@ -142,7 +152,6 @@ def _check_same_release(bundle: Bundle, prefix: Path) -> None:
         )
 
 
-def _run_pip(prefix: Path, wheels: Sequence[Path], *options: str) -> None:
+def _run_pip(prefix: Path, wheels: Sequence[Path], *arguments: str | Path) -> None:
     pip = next(wheel for wheel in wheels if wheel.name.startswith("pip-"))
-    command: list[str | Path] = [prefix / "bin/python", "-I", pip / "pip", "install", "--quiet", "--no-deps", *options]
-    output_of("pip", [*command, *wheels], offline_environment(pip.parent))
+    output_of("pip", [prefix / "bin/python", "-I", pip / "pip", "--quiet", *arguments], offline_environment(pip.parent))

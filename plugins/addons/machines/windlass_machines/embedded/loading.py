@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass_machines.embedded.contents import KEPT_NAME, Bundle, Manifest, Plugin, scratch_directory
-from windlass_machines.embedded.installing import PREFIX
+from windlass_machines.embedded.installing import PREFIX, install_temporarily
 from windlass_machines.embedded.programs import BundleError, offline_environment, progress, release_of, report, succeeds
 
 PARTS = ("release", "plugins", "images")
@@ -34,7 +34,10 @@ class Loader:
         """Upgrade the machines that lack the release."""
         manifest = self.bundle.manifest
         switches = ["--if-outdated"] if self._has_release() else []
-        if not self._run("release", "builtin:upgrade", str(self.scratch / manifest.windlass), *switches):
+        windlass = self.windlass
+        if release_of(windlass).startswith("0.6."):  # it rejects a wheel with the distribution's new name
+            windlass = install_temporarily(self.bundle, self.scratch / "upgrader")
+        if not self._run("release", windlass, "builtin:upgrade", str(self.scratch / manifest.windlass), *switches):
             raise BundleError("cannot load the bundle's release")
         prefix = self.windlass.resolve().parents[1]
         if (prefix / "pyvenv.cfg").exists() and self._has_release():
@@ -49,7 +52,7 @@ class Loader:
         if manifest.plugins:
             later = _target_options(manifest) if self._has_release() else []
             requirements = [_requirement(plugin, self.scratch) for plugin in manifest.plugins]
-            if not self._run("plugins", "plugins", "install", "--cluster", *later, *requirements):
+            if not self._run("plugins", self.windlass, "plugins", "install", "--cluster", *later, *requirements):
                 raise BundleError("cannot load the bundle's plugins")
 
     def load_images(self) -> None:
@@ -58,7 +61,7 @@ class Loader:
         for image in self.bundle.manifest.images:
             progress(f"Storing {image}")
             path = self.bundle.extract(image.file, self.scratch)
-            if not self._run("images", "images", "push", "--imported", str(path)):
+            if not self._run("images", self.windlass, "images", "push", "--imported", str(path)):
                 failed.append(image)
             path.unlink()  # so that the disk needs space for only one
         if failed:
@@ -67,9 +70,9 @@ class Loader:
     def _has_release(self) -> bool:
         return release_of(self.windlass) == self.bundle.manifest.release
 
-    def _run(self, part: str, *arguments: str) -> bool:
+    def _run(self, part: str, windlass: Path, *arguments: str) -> bool:
         """Run `windlass` with those of the user's options that apply to a part. Return whether it has succeeded."""
-        command = [str(self.windlass), *arguments]
+        command = [str(windlass), *arguments]
         for flag, value in self.options.items():
             if flag in OPTIONS_OF[part]:
                 command.append(flag if value is None else f"{flag}={value}")

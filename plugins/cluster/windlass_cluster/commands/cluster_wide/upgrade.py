@@ -31,6 +31,7 @@ from windlass_cluster.rollouts.upgrade.checks import (
     check_upgrade,
     is_up_to_date,
 )
+from windlass_cluster.rollouts.upgrade.former_name import add_replacement
 from windlass_cluster.store.encryption import key_in_use
 
 
@@ -135,6 +136,7 @@ def _resolve(resolver: Resolver, wheel: Wheel, machines: Sequence[Machine]) -> l
         try:
             if key not in resolutions:
                 resolutions[key] = resolver.resolve(wheel, environment, replaceable=True)
+                add_replacement(resolutions[key], environment, resolver.directory)
         except PluginError as error:
             raise RolloutError(f"cannot upgrade {machine.name}, and nothing was changed: {error}") from None
     return list(resolutions.values())

@@ -2,6 +2,7 @@
 
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
@@ -12,6 +13,8 @@ from windlass_cluster.processes.rollout_helper import HELPER
 from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine.helper import Helper
 from windlass_cluster.rollouts.machine.hosts import locked
+from windlass_cluster.rollouts.upgrade.former_name import remove_replacement
+from windlass_cluster.rollouts.upgrade.installation import Installation
 
 
 def main(data_dir: DataDir) -> None:
@@ -22,6 +25,8 @@ def main(data_dir: DataDir) -> None:
     if cluster:
         processes.keep_running(HELPER)
         with locked(RolloutDir(data_dir), waits=True):
+            with suppress(OSError):  # a full disk must not stop the helper, and its next start tries again
+                remove_replacement(Installation.current())
             Helper(cluster, data_dir, processes).run()
     processes.release(HELPER)
     (data_dir.run / f"{HELPER}.json").unlink(missing_ok=True)

@@ -29,6 +29,11 @@ class Release(NamedTuple):
     @classmethod
     def of_wheel(cls, wheel: Wheel) -> Self:
         """Return what a wheel contains. Raises RolloutError if that is not this project."""
+        if wheel.name == version.FORMER_DISTRIBUTION:
+            raise RolloutError(
+                f"{wheel.path.name} is a release before 0.7.0, or PyPI's unrelated project; "
+                'for an earlier release, follow "Go back" in the manual'
+            )
         if wheel.name == OWN_DISTRIBUTION and Version(wheel.version).local == Version(version.CORE_VERSION).local:
             raise RolloutError(
                 f"{wheel.path.name} has only the core of Windlass, which cannot run nodes; give the root of the "

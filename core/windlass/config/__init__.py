@@ -88,9 +88,6 @@ class PluginsConfig:
         default=(),
         metadata={"description": "Directories of single-file plugins, in addition to `/etc/windlass/plugins.d`."},
     )
-    allow_deprecated: tuple[str, ...] = field(
-        default=(), metadata={"description": "Plugins that may still use a deprecated hook or argument."}
-    )
     disabled: tuple[str, ...] = field(
         default=(), metadata={"description": "Single registrations that are not used, such as `controllers/job`."}
     )
@@ -130,7 +127,6 @@ _PLUGINS_KEYS: Mapping[str, tuple[Callable[[Any], bool], str]] = {
     "interrupt_seconds": (lambda value: type(value) in (int, float) and value >= 0, "0 or more, without quotes"),
     "config": (lambda value: isinstance(value, dict), "a table: write [plugins.config.NAME]"),
     "directories": (is_string_list, "a list of directories"),
-    "allow_deprecated": _PLUGIN_NAMES,
     "disabled": (is_string_list, "a list of registration names"),
 }
 """For each field of PluginsConfig, the test of a value and the description of a valid one."""

@@ -17,5 +17,6 @@ Three rules hold throughout:
    are checked against their Protocol and guarded, so that a failure is reported under its name.
 2. Each daemon imports every plugin's entry module, whether or not it needs the plugin. That module therefore imports
    its drivers only when a hook or a `build` is called.
-3. Released plugins must keep working. A hook or an argument is removed only in the steps of `loading/deprecations.py`.
+3. A plugin that follows the preceding release's manual keeps working. That is broken only where users gain, and the
+   changelog then gives the upgrade step. Everything else may change, and no code is kept only for old plugins.
 """

@@ -12,16 +12,6 @@ SPECS: Mapping[str, Callable[..., Any]] = {
     name: spec for name, spec in vars(hookspecs).items() if hasattr(spec, f"{hookspecs.PROJECT}_spec")
 }
 """Windlass' own hooks by name."""
-NEWER_HOOKS = (
-    "register_api_resources",
-    "register_commit_wrappers",
-    "register_kind_sources",
-    "register_manifest_formats",
-    "register_restore_rules",
-    "register_server_controllers",
-    "register_trace_formats",
-)
-"""Hooks whose names a plugin may have declared before Windlass did. Such a plugin keeps its hook."""
 REGISTERING_HOOKS = tuple(
     spec
     for name, spec in SPECS.items()

@@ -4,13 +4,11 @@ import inspect
 import re
 from annotationlib import Format
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
 
 from windlass.plugin import hookspecs
-from windlass.plugin.introspection import NEWER_HOOKS, SPECS, Implementation, methods_of
-from windlass.plugin.loading.deprecations import DEPRECATIONS, Deprecation, Step
+from windlass.plugin.introspection import SPECS, Implementation, methods_of
 from windlass.signatures import signature_of
 
 COMPLETE_DRIVERS = frozenset(
@@ -30,46 +28,13 @@ HOST_DRIVERS = COMPLETE_DRIVERS | {
 """Hooks whose drivers can run in a separate process; see `windlass.plugin.isolation.contracts`."""
 
 
-@dataclass(frozen=True, slots=True)
-class Validation:
-    """`error` is '' for a valid plugin.
-
-    `warnings` are its deprecated uses; `rejected` are those past their grace period.
-    """
-
-    error: str = ""
-    warnings: tuple[str, ...] = ()
-    rejected: tuple[str, ...] = ()
-
-
-def validate_hooks(
-    found: Sequence[Implementation],
-    versions: Sequence[int],
-    *,
-    release: str,
-    deprecations: Sequence[Deprecation] = DEPRECATIONS,
-) -> Validation:
-    """Check a plugin's hook-spec versions and its implementations of Windlass' own hooks, except `NEWER_HOOKS`."""
+def validate_hooks(found: Sequence[Implementation], versions: Sequence[int]) -> str:
+    """Describe what is wrong with a plugin's hook-spec versions or its implementations of Windlass' hooks, or ''."""
     if hookspecs.SPEC_VERSION not in versions:
         supported = ", ".join(map(str, versions))
-        return Validation(f"supports hook-spec version {supported}; this Windlass provides {hookspecs.SPEC_VERSION}")
-    used = {
-        old: old.step(release) for old in deprecations if any(_uses(implementation, old) for implementation in found)
-    }
-    checked = [
-        implementation
-        for implementation in found
-        if implementation.hook in SPECS and implementation.hook not in NEWER_HOOKS
-    ]
-    errors = [error for error in map(signature_error, checked) if error]
-    errors += [
-        f"{old.what} was removed in {old.removed}: use {old.instead}" for old in used if used[old] is Step.REMOVED
-    ]
-    return Validation(
-        "; ".join(errors),
-        tuple(old.message() for old in used if used[old] in (Step.WARNS, Step.REFUSED)),
-        tuple(old.message() for old in used if used[old] is Step.REFUSED),
-    )
+        return f"supports hook-spec version {supported}; this Windlass provides {hookspecs.SPEC_VERSION}"
+    errors = (_signature_error(implementation) for implementation in found if implementation.hook in SPECS)
+    return "; ".join(filter(None, errors))
 
 
 def unknown_hook_error(found: Iterable[Implementation], declared: Collection[str]) -> str:
@@ -96,13 +61,7 @@ def accepted_arguments(function: Callable[..., Any], offered: Mapping[str, Any])
     return {name: value for name, value in offered.items() if takes_all or name in parameters}
 
 
-def _uses(implementation: Implementation, old: Deprecation) -> bool:
-    return implementation.hook == old.hook and (
-        not old.argument or old.argument in signature_of(implementation.function).parameters
-    )
-
-
-def signature_error(implementation: Implementation) -> str:
+def _signature_error(implementation: Implementation) -> str:
     """Describe how an implementation of a Windlass hook differs from its spec; '' if it does not."""
     function = implementation.function
     spec = SPECS[implementation.hook]

@@ -21,7 +21,7 @@ from windlass.plugin.loading.minimum_version import ATTRIBUTE, minimum_in_source
 from windlass.plugin.loading.records import FILE, PluginRecord, PluginState
 from windlass.plugin.loading.reserved import PLUGINS, is_reserved, override_warning
 from windlass.plugin.loading.safeguards import mark_safeguard
-from windlass.version import OWN_DISTRIBUTION, __version__
+from windlass.version import OWN_DISTRIBUTION
 
 Source = metadata.EntryPoint | PluginFile
 Found = tuple[PluginRecord, Source]
@@ -87,7 +87,7 @@ def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
 
 
 def _without_overridden(found: list[Found], config: PluginsConfig) -> list[Found]:
-    """Resolve the names that a third-party plugin shares with a newer built-in one. The former wins if it may load."""
+    """Give a built-in plugin's unreserved name to a third-party plugin that has it too, if that may load."""
     own = {record.name: record.module for record, _ in found if not record.is_third_party}
     shared = {record.name for record, _ in found if record.is_third_party and record.name in own}
     shared = {name for name in shared if not is_reserved(PLUGINS, name)}
@@ -123,12 +123,9 @@ def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatc
     if too_old := version_error(getattr(module, ATTRIBUTE, None)):
         record.fail(too_old, breaks_contract=True)
         return None
-    result = validate_hooks(found, record.spec_versions, release=__version__)
     record.hooks = sorted({implementation.hook for implementation in found})
-    record.warnings += result.warnings
     record.wraps = {implementation.hook for implementation in found if implementation.is_wrapper}
-    rejected = () if record.name in config.allow_deprecated else result.rejected
-    reason = result.error or "; ".join(rejected)
+    reason = validate_hooks(found, record.spec_versions)
     if reason:
         record.fail(reason, breaks_contract=True)
         return None

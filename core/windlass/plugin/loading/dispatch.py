@@ -25,9 +25,9 @@ from windlass.boundary.calls import PLUGIN_FAILURES, Boundary, Errors, PluginCal
 from windlass.errors import PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
-from windlass.plugin.introspection import NEWER_HOOKS, SPECS, Implementation
+from windlass.plugin.introspection import SPECS, Implementation
 from windlass.plugin.isolation.startup import HungError, call_with_deadline
-from windlass.plugin.loading.contract import accepted_arguments, signature_error
+from windlass.plugin.loading.contract import accepted_arguments
 from windlass.plugin.loading.records import HookCall, PluginRecord, summarize
 from windlass.signatures import signature_of
 
@@ -92,15 +92,6 @@ class Dispatcher:
         self._adopt = adopt
         self._state = _ThreadState()
         self.startup = Startup()
-        self._aliases: dict[str, str] = {}  # for the Windlass hooks whose names plugins have declared
-
-    def add_hooks(self) -> None:
-        """Let plugins declare their hooks. Only built-in plugins implement a newer Windlass hook of the same name."""
-        callers = {name: vars(self.pm.hook).pop(name) for name in NEWER_HOOKS}
-        self.pm.hook.add_hooks(pluginmanager=self.pm)
-        self._aliases = {name: f"windlass_{name}" for name in callers if hasattr(self.pm.hook, name)}
-        for name, caller in callers.items():
-            setattr(self.pm.hook, self._aliases.get(name, name), caller)
 
     def register(self, record: PluginRecord, implementations: Sequence[Implementation]) -> None:
         """Register a plugin. pluggy calls the plugin that was registered last first.
@@ -109,13 +100,9 @@ class Dispatcher:
         """
         namespace = ModuleType(record.name)
         for index, implementation in enumerate(reversed(implementations)):
-            if implementation.hook not in SPECS or (record.is_third_party and implementation.hook in self._aliases):
+            if implementation.hook not in SPECS:
                 setattr(namespace, implementation.attribute, implementation.function)
                 continue
-            if implementation.hook in NEWER_HOOKS:
-                error = signature_error(implementation)
-                if error:
-                    raise PluginError(error)
             # pluggy reads attributes alphabetically; the number keeps the order of definition.
             setattr(namespace, f"{implementation.hook}_{index:04}", self._guard(record, implementation))
         self.pm.register(namespace, record.name)
@@ -126,9 +113,7 @@ class Dispatcher:
         outer = self._state.origins
         self._state.origins = origins
         try:
-            return [
-                item for result in getattr(self.pm.hook, self._aliases.get(hook, hook))() for item in result
-            ], origins
+            return [item for result in getattr(self.pm.hook, hook)() for item in result], origins
         finally:
             self._state.origins = outer
 
@@ -182,9 +167,8 @@ class Dispatcher:
         def wrapper(*values: Any, **_defaults: Any) -> Generator[None, Any, Any]:
             return (yield from plain(*values))
 
-        name = self._aliases.get(one.hook, one.hook)
         mark = hookspecs.hookimpl(
-            specname=name,
+            specname=one.hook,
             wrapper=one.is_wrapper,
             tryfirst=one.options["tryfirst"],
             trylast=one.options["trylast"],
@@ -253,7 +237,9 @@ class Dispatcher:
             self.trace(hook, record.name, started, reason)
             if hook == hookspecs.register_config_schema.__name__:  # the plugin must not run with unchecked settings
                 raise PluginError(f"plugin {record.name}: {reason}") from error
-            record.fail(reason, trace="" if hung else traceback.format_exc())
+            # pluggy raises ValueError for a hook that is already declared.
+            is_clash = hook == hookspecs.add_hooks.__name__ and isinstance(error, ValueError)
+            record.fail(reason, trace="" if hung else traceback.format_exc(), breaks_contract=is_clash)
             raise _GuardedCallError from error
         self.trace(hook, record.name, started, summarize(result))
         return result

@@ -6,7 +6,7 @@ changed.
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import asdict, fields
 from pathlib import Path
 
 from windlass.config import PluginsConfig
@@ -57,9 +57,11 @@ def read_extra_runtimes(agent_dir: Path) -> dict[str, str]:
 def read_settings(agent_dir: Path) -> PluginsConfig | None:
     """Return the settings with which the drivers were built; None if the agent has not recorded them."""
     try:
-        return PluginsConfig(**json.loads((agent_dir / SETTINGS).read_text()))
+        recorded = dict(json.loads((agent_dir / SETTINGS).read_text()))
     except FileNotFoundError, ValueError, TypeError:
         return None
+    known = {field.name for field in fields(PluginsConfig)}  # another release may have recorded others
+    return PluginsConfig(**{name: value for name, value in recorded.items() if name in known})
 
 
 def forget_in_use(agent_dir: Path) -> None:

@@ -22,7 +22,7 @@ def suggestion(name: str, known: Collection[str], prefix: str = "") -> str:
 
 def name_mistakes(config: PluginsConfig, installed: Collection[str]) -> Iterator[str]:
     """Yield a message for each plugin name in `[plugins]` that is not installed."""
-    for key in ("blocked", "allowed", "built_in", "allow_deprecated"):
+    for key in ("blocked", "allowed", "built_in"):
         for name in getattr(config, key) or ():
             if name not in installed:
                 yield f"[plugins] {key}: no plugin is named {name!r}; {suggestion(name, installed)}"

@@ -29,8 +29,7 @@ class PluginState(StrEnum):
 class PluginRecord:
     """The state of one plugin. `reason` explains a failure, and `traceback` is kept if the plugin raised.
 
-    `warnings` name the deprecated hooks that it uses and the built-ins that it overrides. `wraps` are the hooks for
-    which it has a wrapper.
+    `warnings` name the built-ins that it overrides. `wraps` are the hooks for which it has a wrapper.
     `isolated` means that its drivers run in a separate process. `mistakes` do not keep it from loading.
     `disabled` has the reason for each registration that is not in `drivers`. `failures` are its recent calls that
     failed or are overdue. `is_safeguard` means that an API server does not start if the plugin has failed.

@@ -35,7 +35,7 @@ def register_modules(
             records[name],
             [implementation for implementation in functions if SPECS.get(implementation.hook) is hookspecs.add_hooks],
         )
-    dispatcher.add_hooks()
+    pm.hook.add_hooks(pluginmanager=pm)
     declared = [
         *SPECS,
         *(hook for hook, caller in vars(pm.hook).items() if caller.has_spec() and caller.name not in SPECS),
@@ -43,7 +43,7 @@ def register_modules(
     for name, functions in found.items():
         record = records[name]
         pm.unregister(name=name)
-        reason = unknown_hook_error(functions, declared)
+        reason = record.reason if record.breaks_contract else unknown_hook_error(functions, declared)
         if not reason:
             try:
                 dispatcher.register(record, functions)

@@ -124,7 +124,7 @@ def test_a_dashboard_page_without_its_files(check):
     assert check(PAGE)[0].startswith("dashboard: page 'mine': /nowhere/page.js does not exist")
 
 
-@pytest.mark.parametrize("key", ["blocked", "allowed", "allow_deprecated"])
+@pytest.mark.parametrize("key", ["blocked", "allowed"])
 def test_a_misspelled_plugin_name(check, key):
     assert check(config=f"[plugins]\n{key} = ['windlass-controlers']") == [
         f"[plugins] {key}: no plugin is named 'windlass-controlers'; did you mean windlass-controllers?"

@@ -157,19 +157,9 @@ def test_a_built_in_command_wins_over_a_third_party_command(make_plugin):
     assert manager.records["mine"].state is PluginState.LOADED
 
 
-def test_a_plugin_keeps_its_hook_when_a_later_release_has_one_of_that_name(make_plugin):
-    declares = make_plugin("declares", DECLARES.replace("pick_colour", "register_server_controllers"))
-    implements = make_plugin("implements", "@hookimpl\ndef register_server_controllers(shade): return shade * 2")
-    manager = load(declares, implements, own=("windlass-api-certificates",))
-    manager.check()
-    assert {record.state for record in manager.records.values()} == {PluginState.LOADED}
-    assert manager._dispatcher.pm.hook.register_server_controllers(shade="red") == ["redred"]
-    assert "server-hosts" in manager.drivers(hookspecs.register_server_controllers)
-
-
-def test_the_signature_of_a_newer_hook_is_checked_if_no_plugin_declares_it(make_plugin):
-    manager = load(make_plugin("odd", "@hookimpl\ndef register_server_controllers(shade): return []"))
-    with pytest.raises(PluginError, match=r"has `def register_server_controllers\(shade\)`, but the hook is"):
+def test_a_hook_that_is_already_declared_is_a_contract_error(make_plugin):
+    manager = load(make_plugin("declares", DECLARES.replace("pick_colour", "register_server_controllers")))
+    with pytest.raises(PluginError, match=r"plugin declares .*'register_server_controllers' is already registered"):
         manager.check()
 
 

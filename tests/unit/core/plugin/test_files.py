@@ -6,6 +6,7 @@ from windlass.config import PLUGINS_VARIABLE, PluginsConfig, load_config
 from windlass.errors import PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.files import PluginFile, find_files
+from windlass.plugin.loading import in_use
 from windlass.plugin.loading.manager import PluginManager, PluginState
 
 TOY = """
@@ -87,3 +88,8 @@ def test_directories_come_from_file_and_environment(written, tmp_path, monkeypat
     config = written("windlass.toml", '[plugins]\ndirectories = ["/three"]\n')
     assert load_config(config).plugins.directories == ("/etc/windlass/plugins.d", "/one", "/two", "/three")
     assert load_config(None).plugins.directories == ("/etc/windlass/plugins.d", "/one", "/two")
+
+
+def test_recorded_settings_are_read_without_those_that_no_longer_exist(written, tmp_path):
+    written(in_use.SETTINGS, '{"directories": ["/one"], "allow_deprecated": []}')
+    assert in_use.read_settings(tmp_path) == PluginsConfig(directories=["/one"])

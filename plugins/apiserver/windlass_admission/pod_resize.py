@@ -10,7 +10,6 @@ class PodResizeValidator:
 
     name = "PodResizeValidator"
     keeps_schema = True
-    only_listed = True
     admits = ()
     validates = ("pods/resize",)
 

@@ -42,8 +42,7 @@ class AdmissionPlugin(Protocol):
     Optional class attributes:
 
     - `admits = ("pods", "pods/binding", "jobs.batch")` and `validates = ()` limit the resources that each method is
-      called for. A name includes its API group, unless that is the core group. A third-party plugin must also set
-      `only_listed = True`.
+      called for. A name includes its API group, unless that is the core group.
     - `keeps_schema = True` declares that `admit` leaves the object valid and defaulted. The API server then does not
       decode it again, and calls its synchronous `admit` a second time if others have changed the object. It only takes
       effect for built-in plugins.

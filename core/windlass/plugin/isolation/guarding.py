@@ -153,8 +153,7 @@ class GuardedAdmission:
         self.name = str(getattr(plugin, "name", calls.name))
         self._plugin = plugin
         self._calls = calls
-        # Windlass 0.3 ignored these lists. Obeying them unasked could let writes bypass a released plugin.
-        for name in ("admits", "validates") if getattr(plugin, "only_listed", False) else ():
+        for name in ("admits", "validates"):
             resources = getattr(plugin, name, None)
             if isinstance(resources, tuple | list | set | frozenset):
                 setattr(self, name, resources)

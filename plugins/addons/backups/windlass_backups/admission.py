@@ -19,7 +19,6 @@ class BackupAdmission:
 
     name = "VolumeBackupAdmission"
     keeps_schema = True
-    only_listed = True
     admits = ("persistentvolumeclaims",)
     validates = ("pods", names.BACKUPS.qualified)
 

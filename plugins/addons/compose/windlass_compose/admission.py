@@ -13,7 +13,6 @@ class ImageVolumeAdmission:
     """Rejects an update that removes both the record of an image and a mount that came from it."""
 
     name = "ComposeImageVolumes"
-    only_listed = True
     admits = ()
     validates = ("deployments.apps",)
 
@@ -47,7 +46,6 @@ class VolumeNameAdmission:
     """Rejects an update that makes a claim stand for another volume of its project."""
 
     name = "ComposeVolumeNames"
-    only_listed = True
     admits = ()
     validates = ("persistentvolumeclaims",)
 

@@ -22,7 +22,6 @@ class QueueAdmission:
 
     name = "QueueAdmission"
     keeps_schema = True
-    only_listed = True
     admits = ("jobs.batch", *TEMPLATED)
     validates = ("jobs.batch", "cronjobs.batch", "pods", "pods/resize", QUEUES.qualified, *TEMPLATED)
 

@@ -29,7 +29,6 @@ class MemberAdmission:
 
     name = "WindlassMembers"
     keeps_schema = True
-    only_listed = True
     admits = ("pods",)
     validates = ("pods", "jobs.batch", "cronjobs.batch", "replicationcontrollers", *TEMPLATED)
 

@@ -47,7 +47,6 @@ class RunOutput:
     """
 
     name = "RunOutput"
-    only_listed = True
     keeps_schema = True
     admits = ("persistentvolumeclaims", "pods")
     validates = ("jobs.batch",)

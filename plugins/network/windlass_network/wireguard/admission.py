@@ -35,7 +35,6 @@ class NodeEncryption:
 
     name = "NodeEncryption"
     keeps_schema = True
-    only_listed = True
     admits = validates = ("nodes", "nodes/status")
 
     def admit(self, request: AdmissionRequest) -> None:

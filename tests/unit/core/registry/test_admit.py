@@ -81,17 +81,16 @@ async def test_a_third_party_plugin_cannot_change_what_is_stored(method):
 
 
 @pytest.mark.parametrize(
-    ("declared", "only_listed", "called_for"),
+    ("declared", "called_for"),
     [
-        (("pods", "jobs.batch"), True, ["pods", "jobs"]),
-        (("pods", "jobs"), False, ["pods", "jobs", "secrets"]),
-        ((), True, []),
-        ("pods", True, ["pods", "jobs", "secrets"]),
-        (lambda: None, True, ["pods", "jobs", "secrets"]),
+        (("pods", "jobs.batch"), ["pods", "jobs"]),
+        ((), []),
+        ("pods", ["pods", "jobs", "secrets"]),
+        (lambda: None, ["pods", "jobs", "secrets"]),
     ],
 )
-def test_a_third_party_plugin_is_called_only_for_the_resources_that_it_lists(declared, only_listed, called_for):
-    plugin = SimpleNamespace(admits=declared, validates=declared, only_listed=only_listed)
+def test_a_third_party_plugin_is_called_only_for_the_resources_that_it_lists(declared, called_for):
+    plugin = SimpleNamespace(admits=declared, validates=declared)
     chain = AdmissionChain([GuardedAdmission(plugin, SimpleNamespace(name="limited"))])
     requests = [
         SimpleNamespace(operation="CREATE", resource=resource, group=group, subresource="")

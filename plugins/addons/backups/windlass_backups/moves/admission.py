@@ -12,7 +12,6 @@ class MoveAdmission:
 
     name = "VolumeMove"
     keeps_schema = True
-    only_listed = True
     admits = ("pods", MOVES.qualified)
     validates = ("persistentvolumeclaims",)
 

@@ -68,7 +68,6 @@ class TaskRestriction:
     """Limits a node to reporting. It could otherwise give itself a task in any repository, or keep one forever."""
 
     name = "VolumeTaskRestriction"
-    only_listed = True
     admits = ()
     validates = tuple(f"{plural}.{GROUP}/status" for plural in WRITABLE)
 

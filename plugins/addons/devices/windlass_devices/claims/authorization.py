@@ -16,7 +16,6 @@ class StatusAuthorization:
 
     name = "WindlassClaimStatusAuthorization"
     keeps_schema = True
-    only_listed = True
     admits = ()
     validates = (f"resourceclaims.{GROUP}/status",)
 

@@ -12,7 +12,6 @@ class DeviceShares:
 
     name = "DeviceShares"
     keeps_schema = True
-    only_listed = True
     admits = ()
     validates = ("pods",)
 

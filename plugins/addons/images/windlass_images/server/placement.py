@@ -46,7 +46,6 @@ class ImageArchitectures:
     """The admission plugin."""
 
     name = "WindlassImageArchitectures"
-    only_listed = True
     keeps_schema = True
     admits = ("pods",)
     validates = ()

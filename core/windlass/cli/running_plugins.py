@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from windlass.client.client import Client
 
 RESPONSE_SECONDS = 5.0
-OLD_KUBELET_VERSION = "v1.32.0"
-"""The `kubeletVersion` that agents of 0.1.0 report. Later ones append `+windlass.VERSION`."""
 CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
 """The built-in drivers that a summary names, because they are chosen from several."""
 
@@ -63,19 +61,7 @@ async def _read(client: Client, node: str = "") -> list[Obj]:
         with suppress(ForbiddenError, NotFoundError):  # a cluster need not serve Nodes
             nodes = (await client.list(NODES))["items"]
             reports = mark_stale(reports, nodes)
-            _warn_about_old_nodes(nodes, reports)
         return reports
-
-
-def _warn_about_old_nodes(nodes: Sequence[Obj], reports: Sequence[Obj]) -> None:
-    """Warn about the nodes of release 0.1.0 that publish no report, and so would be missing from the comparison."""
-    old = {
-        node["metadata"]["name"]
-        for node in nodes
-        if node.get("status", {}).get("nodeInfo", {}).get("kubeletVersion") == OLD_KUBELET_VERSION
-    }
-    if unreported := sorted(old - {report["metadata"]["name"] for report in reports}):
-        click.echo(f"warning: the Windlass version differs: 0.1.0 on {shortened(unreported)}", err=True)
 
 
 def _one_line(text: str) -> str:

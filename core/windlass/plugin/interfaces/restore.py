@@ -42,7 +42,7 @@ class Restore:
     allows_old_volumes: bool = False
     """Whether the user lets claims return to the volumes that they had."""
     saved: Mapping[str, bytes] = field(default_factory=dict)
-    """What `save` of the running rules has put into the backup. A backup of an earlier release has nothing."""
+    """What `save` of the running rules has put into the backup. It is empty if no rule saved anything."""
     configurations: list[Obj] = field(default_factory=list)
     """After the loss of all machines, each table of plugins' sections that the backup has. Rules edit them."""
     notes: list[str] = field(default_factory=list)

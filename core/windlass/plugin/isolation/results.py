@@ -1,6 +1,6 @@
 """Check what an in-process driver returns against its Protocol's annotations.
 
-Only a result that no caller could use is rejected. Released drivers return generators for sequences, their own classes
+Only a result that no caller could use is rejected. Drivers may return generators for sequences, their own classes
 for data classes, and None for "no problem", and all of that works.
 """
 

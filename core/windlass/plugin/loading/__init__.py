@@ -15,5 +15,5 @@ have three levels:
 - It *breaks the contract* with an unknown hook, a wrong signature or a duplicate name. By default that stops the start.
 - A *mistake* is only logged, because the plugin may still work in part. `windlass plugins check` fails on it.
 
-A new built-in must not break a plugin that already has its name, so it gives way (`reserved.py`).
+A built-in gives way to a plugin that has its name, unless the name is reserved (`reserved.py`).
 """

@@ -10,8 +10,8 @@ from windlass.plugin.loading.records import PluginRecord, PluginState
 
 ESSENTIAL = ("windlass-auth", "windlass-garbage-collection", "windlass-kinds", "windlass-stores")
 """The built-in plugins that are loaded whatever `[plugins] built_in` lists."""
-SPLIT_FROM = {"windlass-garbage-collection": "windlass-controllers"}
-"""A built-in plugin is blocked with the one that it was part of, so that released configurations keep their meaning."""
+BLOCKED_WITH = {"windlass-garbage-collection": "windlass-controllers"}
+"""A configuration without the controllers must not have objects deleted by the garbage collector either."""
 NOT_LISTED = "not in the configuration's built_in list"
 ATTRIBUTE = "windlass_requires"
 log = get_logger(__name__)

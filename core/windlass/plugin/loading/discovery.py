@@ -14,7 +14,7 @@ from windlass.plugin.files import PluginFile
 from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.startup import call_with_deadline, probe_import
 from windlass.plugin.loading.contract import validate_hooks
-from windlass.plugin.loading.dependencies import ESSENTIAL, NOT_LISTED, SPLIT_FROM, drop_unsatisfied
+from windlass.plugin.loading.dependencies import BLOCKED_WITH, ESSENTIAL, NOT_LISTED, drop_unsatisfied
 from windlass.plugin.loading.dispatch import Dispatcher
 from windlass.plugin.loading.installation import SAME_PACKAGE
 from windlass.plugin.loading.minimum_version import ATTRIBUTE, minimum_in_source, version_error
@@ -65,9 +65,9 @@ def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
     if record.name in config.blocked:
         record.state = PluginState.BLOCKED
         record.reason = "blocked by the configuration"
-    elif not record.is_third_party and SPLIT_FROM.get(record.name) in config.blocked:
+    elif not record.is_third_party and BLOCKED_WITH.get(record.name) in config.blocked:
         record.state = PluginState.BLOCKED
-        record.reason = f"blocked together with {SPLIT_FROM[record.name]}"
+        record.reason = f"blocked together with {BLOCKED_WITH[record.name]}"
     elif (
         not record.is_third_party and config.built_in is not None and record.name not in (*ESSENTIAL, *config.built_in)
     ):

@@ -2,7 +2,7 @@
 
 A plugin that cannot be loaded (import error, hang, exit) is `failed`, and the others continue. A plugin that breaks the
 contract (unknown hook, wrong signature, duplicate driver name, unsupported version) stops the start, unless the
-configuration has `on_contract_error = "skip"`. A name that a newer built-in has too is no duplicate; see `reserved.py`.
+configuration has `on_contract_error = "skip"`. A built-in's unreserved name is no duplicate; see `reserved.py`.
 
 Callers name a hook by its spec, so that mypy checks the name, the arguments and the type of the registrations:
 

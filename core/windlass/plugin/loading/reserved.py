@@ -1,8 +1,7 @@
-"""The names that a third party cannot take: those that were built in in 0.1.0.
+"""The names that a third party can take only with `replaces`: those of the orchestrator's basic parts.
 
-A built-in with any other name came later, when a plugin may already have had that name, so it gives way to the plugin.
-A new built-in therefore needs no entry. The controllers `garbagecollector` and `namespace` give way too, because
-their names were free under `built_in = []` until they became essential.
+Any other built-in gives way to a plugin of its name. So a copy of an add-on can take its place, and a new built-in
+breaks no plugin. For that reason, never add a name here.
 """
 
 PLUGINS = "plugins"

@@ -4,8 +4,7 @@ A distribution declares one by repeating the plugin's entry point in the group `
 is metadata, because a module that cannot be imported declares nothing. A plugin that is not installed has no metadata
 either: `[plugins] required` covers that case.
 
-An editable installation keeps the metadata of the day on which it was installed. Core has safeguards itself, so if
-Windlass's metadata has none, it predates the group. Every built-in plugin then counts as a safeguard.
+Core has safeguards itself, so if Windlass's metadata has none, it is stale. Every built-in plugin then counts as one.
 """
 
 from collections.abc import Mapping

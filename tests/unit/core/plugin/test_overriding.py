@@ -60,7 +60,7 @@ def loaded(*sources, **config):
     return manager
 
 
-def test_every_newer_built_in_registration_gives_way(make_plugin):
+def test_every_unreserved_built_in_registration_gives_way(make_plugin):
     listed = [name.split("/", 1) for one in loaded().inventory() for name in one["status"]["drivers"]]
     newer = [(group, name) for group, name in listed if group != "kinds" and not is_reserved(group, name)]
     # Webhooks take another name and keep running; see tests/unit/plugins/apiserver/api/server_parts/test_blocking.py.
@@ -79,7 +79,7 @@ def test_every_newer_built_in_registration_gives_way(make_plugin):
     assert manager.mistakes() == []
 
 
-def test_a_name_of_the_first_release_stays_taken(make_plugin):
+def test_a_reserved_name_stays_taken(make_plugin):
     manager = loaded(make_plugin("old", NAMED.format(group="network_drivers", name="bridge", index=0)))
     with pytest.raises(PluginError, match="'bridge' is claimed by plugin windlass-network-bridge and by plugin old"):
         manager.drivers(hookspecs.register_network_drivers)

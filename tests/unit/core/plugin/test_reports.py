@@ -145,8 +145,6 @@ class TestWithOneNode:
 
     def test_plugins_list_shows_the_nodes_and_their_differences(self, windlass_cluster, tmp_path):
         spec = windlass_cluster.wait_for("pluginreports", "node1")["spec"]
-        old = {"metadata": {"name": "old"}, "status": {"nodeInfo": {"kubeletVersion": "v1.32.0"}}}
-        windlass_cluster.apply({"apiVersion": "v1", "kind": "Node", **old})
         extra = plugin("gpus", distribution="gpus", version="2\nb")
         other = report("node2", *spec["plugins"], extra, version=spec["version"])
         windlass_cluster.run(lambda client: client.create(PLUGINREPORTS, other))
@@ -155,7 +153,6 @@ class TestWithOneNode:
         assert f"windlass {spec['version']}, gpus 2 b, runtimes/hollow" in result.stdout
         assert spec.get("commit", "") == commit()
         assert f"windlass {describe(__version__, commit())}, runtimes/hollow" in result.stdout
-        assert "warning: the Windlass version differs: 0.1.0 on old\n" in result.stderr
         assert "warning: plugin gpus differs: not installed on node1; loaded on node2" in result.stderr
 
     def test_the_report_of_a_silent_node_is_shown_as_stale(self, windlass_cluster, tmp_path):

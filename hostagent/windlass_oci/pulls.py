@@ -15,7 +15,7 @@ from windlass_oci.registries.credentials import node_credentials
 from windlass_oci.registries.errors import RegistryError
 from windlass_oci.registries.reference import Reference
 from windlass_oci.registries.repository import Download, RemoteImage, Repository, resolve_image
-from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_oci.registries.transport import Network
 
 __all__ = ["Download", "RegistryError", "RemoteImage", "open_repository", "resolve_image"]
@@ -53,4 +53,4 @@ async def open_repository(image: str) -> AsyncIterator[Repository]:
 def _settings_for(registry: str) -> RegistrySettings:
     ca_file = Path(DOCKER_CERTS, registry, "ca.crt")
     ca_files = {registry: str(ca_file)} if os.access(ca_file, os.R_OK) else {}
-    return RegistrySettings.from_config({CONFIG_KEY: {"ca_files": ca_files}}, os.environ)
+    return RegistrySettings.from_config({"ca_files": ca_files}, os.environ)

@@ -8,6 +8,7 @@ import pytest
 
 from tests.support.pods import build_pod
 from tests.support.waiting import eventually
+from windlass import NodeContext
 from windlass.client.client import WatchEvent
 from windlass.clock import rfc3339
 from windlass.errors import ForbiddenError, NotFoundError
@@ -95,7 +96,7 @@ class Box:
         self.events = []
         self.woken = []
         self.node = None
-        self.drivers = drivers or {r.name: r.build({}) for r in register_volume_drivers()}
+        self.drivers = drivers or {r.name: r.build(NodeContext.of({})) for r in register_volume_drivers()}
         self.manager = self.make()
 
     def make(self):

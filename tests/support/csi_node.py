@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from tests.support.csi_driver import CsiTestDriver
 from tests.support.pods import build_pod
 from tests.support.waiting import eventually
+from windlass import NodeContext
 from windlass.apimachinery.patches.patch import apply_merge_patch
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.volume import BrokerAccess, PublishRequest, VolumeAccess
@@ -34,7 +35,7 @@ class CsiNode:
 
     def build(self, node="n1"):
         config = {"kubelet_dir": str(self.root), "state_dir": str(self.directory / node), "node_name": node}
-        return register_volume_drivers()[0].build(config)
+        return register_volume_drivers()[0].build(NodeContext.of(config))
 
     async def serve(self):
         """Start the plugin as a new agent does."""

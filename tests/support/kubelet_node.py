@@ -4,7 +4,7 @@ import asyncio
 from contextlib import asynccontextmanager, suppress
 
 from tests.support.waiting import eventually
-from windlass import NotFoundError
+from windlass import NodeContext, NotFoundError
 from windlass.plugin.interfaces.devices import DeviceAccess
 from windlass.testing.clock import FakeClock
 from windlass_devices.kubelet.plugin import register_device_drivers
@@ -23,7 +23,7 @@ class KubeletInterfaces:
             state_dir = self.directory / node / "device_drivers" / name
             return {"kubelet_dir": str(self.root), "state_dir": str(state_dir), "node_name": node}
 
-        return [driver.build(config(driver.name)) for driver in register_device_drivers()]
+        return [driver.build(NodeContext.of(config(driver.name))) for driver in register_device_drivers()]
 
     async def serve(self):
         """Start the drivers as a new agent does."""

@@ -31,7 +31,7 @@ class Driver:
     stages = True
 
     def __init__(self, context):
-        self.node = context["node_name"]
+        self.node = context.node_name
 
     def note(self, verb, result=None):
         CALLS.append(Call(self.node, verb, class_secret().get("password")))

@@ -28,23 +28,13 @@ _HOOKS: Mapping[type[contexts.DriverContext], Sequence[Callable[[], object]]] = 
 }
 CONTEXTS = {hook.__name__: context for context, hooks in _HOOKS.items() for hook in hooks}
 """The context of each hook that has services."""
-ATTRIBUTES_ONLY = {
-    hookspecs.register_network_drivers.__name__: ("state_dir",),
-    hookspecs.register_policy_drivers.__name__: ("state_dir",),
-    hookspecs.register_service_proxies.__name__: ("node_name", "state_dir"),
-}
-"""Services that Windlass 0.3 did not pass. As new keys they would break `Driver(**config)`, or hide a setting."""
 
 
 def context_for(hook: str, section: Mapping[str, Any], services: Mapping[str, Any]) -> contexts.DriverContext:
-    """Return the context for one of a hook's builders, from its plugin's section and the process's services."""
-    context = CONTEXTS.get(hook, contexts.DriverContext)
-    return context._combine(section, services, ATTRIBUTES_ONLY.get(hook, ()))  # noqa: SLF001 - not for plugins
+    """Return the context for one of a hook's builders, from its plugin's section and the process's services.
 
-
-def let_yaml_dump_contexts() -> None:
-    """Make PyYAML write a context as a dictionary, which it does not do for a subclass by itself."""
-    from yaml.representer import Representer, SafeRepresenter  # noqa: PLC0415 - only third-party builders need it
-
-    for representer in (SafeRepresenter, Representer):
-        representer.add_multi_representer(contexts.DriverContext, SafeRepresenter.represent_dict)
+    A value that is no service of that context overrides a setting, as `--runtime-endpoint` does.
+    """
+    context = CONTEXTS.get(hook, contexts.DriverContext).of(services)
+    context.config = {**section, **context.config}
+    return context

@@ -7,7 +7,7 @@ The settings are always in `config`, and each service is an attribute. A hook's 
 """
 
 import os
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
@@ -23,53 +23,25 @@ if TYPE_CHECKING:
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
-class DriverContext(dict[str, Any]):
-    """The context of a hook without services, and the base of the others.
-
-    For builders that were written for Windlass 0.3, a context is also one dictionary of the settings and the services.
-    In turn, a builder whose parameter is annotated with a context type accepts such a dictionary.
-    """
+class DriverContext:
+    """The context of a hook without services, and the base of the others."""
 
     config: Mapping[str, Any] = field(default_factory=dict)
     """The plugin's validated configuration section."""
 
-    def __post_init__(self) -> None:
-        services = {name: value for name, value in vars(self).items() if name != "config"}
-        self._fill(
-            {
-                **self.config,
-                **{name: str(service) if isinstance(service, Path) else service for name, service in services.items()},
-            }
-        )
-
     @classmethod
-    def of(cls, values: Mapping[str, Any]) -> Self:
-        """Return the context for a dictionary of settings and services. A service that it lacks is None."""
-        if isinstance(values, cls) and values == values._filled_with:  # noqa: SLF001 - its own class
+    def of(cls, values: Mapping[str, Any] | Self) -> Self:
+        """Return a context with these services, and other values in `config`. A missing required service is None."""
+        if not isinstance(values, Mapping):
             return values
-        return cls._combine({}, values)
-
-    @classmethod
-    def _combine(cls, section: Mapping[str, Any], given: Mapping[str, Any], unlisted: Collection[str] = ()) -> Self:
-        """Return a context whose dictionary has only these keys, without the `unlisted` services.
-
-        A given value that is no service overrides a setting, as `--runtime-endpoint` does.
-        """
-        overrides = dict(given)
+        config = dict(values)
         services = {}
         for service in fields(cls)[1:]:
-            if service.name in overrides or service.default is service.default_factory is MISSING:
-                value = overrides.pop(service.name, None)
+            if service.name in config or service.default is service.default_factory is MISSING:
+                value = config.pop(service.name, None)
                 is_path = service.type in (Path, Path | None) and isinstance(value, str | os.PathLike)
                 services[service.name] = (Path(value) if value else None) if is_path else value
-        context = cls(config={**section, **overrides}, **services)
-        context._fill({**section, **{key: value for key, value in given.items() if key not in unlisted}})
-        return context
-
-    def _fill(self, values: dict[str, Any]) -> None:
-        self.clear()
-        self.update(values)
-        self._filled_with = values  # to notice when a wrapper has changed the dictionary
+        return cls(config=config, **services)
 
 
 @dataclass(kw_only=True, eq=False, repr=False)

@@ -1,10 +1,8 @@
 """A named driver or command, as `register_*` hooks return it."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
-
-from windlass.signatures import signature_of
 
 CommandGroup = Literal["applications", "cluster", "plugins", "daemons"]
 
@@ -25,10 +23,6 @@ class DriverRegistration:
     description: str = ""
     replaces: str | Sequence[str] = ()
     requires: Sequence[str] = ()
-
-    def __post_init__(self) -> None:
-        if context := _declared_context(self.build):
-            object.__setattr__(self, "build", _TypedBuilder(self.build, context))
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,34 +46,3 @@ class CommandRegistration:
     needs_linux: bool = False
     finishes: bool | tuple[str, ...] = False
     priority: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class _TypedBuilder:
-    """Lets wrappers and tests that were written for Windlass 0.3 call a builder with a plain dictionary."""
-
-    builder: Callable[[Any], Any]
-    context: Any
-
-    def __call__(self, values: Mapping[str, Any]) -> Any:
-        return self.builder(self.context.of(values))
-
-
-def builder_of(registration: object) -> Any:
-    """Return the function or class that a registration was given as `build`; None if it has none."""
-    build = getattr(registration, "build", None)
-    return build.builder if isinstance(build, _TypedBuilder) else build
-
-
-def _declared_context(build: Callable[..., Any]) -> type | None:
-    """Return the context type with which a builder's parameter is annotated, also as a string."""
-    try:
-        annotation = next(iter(signature_of(build).parameters.values())).annotation
-    except StopIteration, TypeError, ValueError:  # no parameter, or a signature that cannot be read
-        return None
-    name = str(getattr(annotation, "__forward_arg__", getattr(annotation, "__name__", annotation))).rpartition(".")[2]
-    if not name.endswith("Context"):
-        return None
-    from windlass.plugin import contexts  # noqa: PLC0415 - every command imports this module
-
-    return getattr(contexts, name, None)

@@ -11,7 +11,6 @@ from ipaddress import ip_address, ip_network
 from typing import Any, Self
 from urllib.parse import urlsplit
 
-CONFIG_KEY = "image_registries"
 DOCKER_HUB = "docker.io"
 DOCKER_HUB_API = "registry-1.docker.io"
 DOCKER_HUB_NAMES = (DOCKER_HUB, "index.docker.io", DOCKER_HUB_API)
@@ -55,13 +54,12 @@ class RegistrySettings:
     no_proxy: Sequence[str] = ()
 
     @classmethod
-    def from_config(cls, config: Mapping[str, Any], environ: Mapping[str, str]) -> Self:
-        """Read the `config` of a runtime or of its prerequisites. The environment has the defaults for the proxy."""
+    def from_config(cls, section: Mapping[str, Any], environ: Mapping[str, str]) -> Self:
+        """Read the agent's setting `registries`. The environment has the defaults for the proxy."""
 
         def variable(name: str) -> str:
             return environ.get(name.upper()) or environ.get(name, "")
 
-        section = config.get(CONFIG_KEY, {})
         proxies = {scheme: section.get("proxy", variable(f"{scheme}_proxy")) for scheme in ("http", "https")}
         return cls(
             mirrors={canonical(registry): urls for registry, urls in section.get("mirrors", {}).items()},

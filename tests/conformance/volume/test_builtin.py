@@ -8,6 +8,7 @@ import pytest
 from tests.support.nfs import nfs_server
 from tests.support.pods import build_pod
 from tests.support.suites import OF_PERSISTENT_VOLUMES, without
+from windlass import NodeContext
 from windlass.plugin.interfaces.volume import CreateVolumeRequest, VolumeAccess
 from windlass.testing.conformance.provisioner import ProvisionerConformance, persistent_volume_of
 from windlass.testing.conformance.volume import VolumeConformance
@@ -48,7 +49,7 @@ class Builtin(VolumeConformance):
 
     @pytest.fixture
     def driver(self):
-        return DRIVERS[self.name].build({"node_name": "n", "state_dir": ""})
+        return DRIVERS[self.name].build(NodeContext.of({"node_name": "n"}))
 
     @pytest.fixture
     def volume(self):
@@ -120,7 +121,7 @@ class Persistent(Builtin):
 
     @pytest.fixture
     def driver(self, tmp_path):
-        return DRIVERS[self.name].build({"node_name": "n", "state_dir": str(tmp_path / "state")})
+        return DRIVERS[self.name].build(NodeContext(node_name="n", state_dir=tmp_path / "state"))
 
 
 class TestHostPathVolume(Persistent):

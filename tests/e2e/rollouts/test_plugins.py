@@ -36,8 +36,8 @@ class Driver:
     sources = ("greeting.example.com",)
     stages = False
 
-    def __init__(self, config):
-        self.folder, self.text = Path(config["state_dir"]) / "folder", config["greeting"]
+    def __init__(self, context):
+        self.folder, self.text = context.state_dir / "folder", context.config["greeting"]
 
     async def node_stage_volume(self, persistent_volume, staging): ...
 
@@ -70,7 +70,7 @@ def register_config_schema():
 
 @hookimpl
 def register_routes():
-    return [DriverRegistration("greeting", lambda config: {"/greeting": Greeting(config)})]
+    return [DriverRegistration("greeting", lambda context: {"/greeting": Greeting(context.config)})]
 
 
 @hookimpl

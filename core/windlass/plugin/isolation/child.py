@@ -8,7 +8,7 @@ from typing import Any
 
 from windlass.libc import die_with_parent
 from windlass.logs import configure_logging
-from windlass.plugin.building import let_yaml_dump_contexts
+from windlass.plugin.contexts import DriverContext
 from windlass.plugin.files import load_module
 from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.contracts import KINDS, DriverKind, is_plain
@@ -34,9 +34,8 @@ def _result(driver: Any, name: str) -> tuple[bool, Any]:
         return False, str(error)
 
 
-def build(module: str, hook: str, name: str, config: dict[str, Any]) -> Any:
+def build(module: str, hook: str, name: str, context: DriverContext) -> Any:
     """Build the driver as the plugin manager would."""
-    let_yaml_dump_contexts()
     found = [
         implementation
         for implementation in implementations(load_module(module))
@@ -44,17 +43,17 @@ def build(module: str, hook: str, name: str, config: dict[str, Any]) -> Any:
     ]
     return next(
         driver for implementation in found for driver in implementation.function() or () if driver.name == name
-    ).build(config)
+    ).build(context)
 
 
 async def _serve(connection: socket.socket) -> None:
     reader, writer = await asyncio.open_unix_connection(sock=connection)
     size = int.from_bytes(await reader.readexactly(LENGTH_BYTES), "big")
-    module, hook, name, config = decode(await reader.readexactly(size), lambda *_: None)
+    module, hook, name, context = decode(await reader.readexactly(size), lambda *_: None)
     kind = KINDS[hook]
     outcome: tuple[str, Any]
     try:
-        driver = build(module, hook, name, config)
+        driver = build(module, hook, name, context)
         outcome = ("built", describe(kind, driver)) if driver is not None else ("nothing", None)
     except BaseException as error:  # noqa: BLE001 - reported to the parent
         outcome = ("failed", f"{type(error).__name__}: {error}")

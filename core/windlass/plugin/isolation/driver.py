@@ -21,6 +21,7 @@ from windlass.backoff import doubled
 from windlass.boundary.calls import PLUGIN_FAILURES
 from windlass.errors import PluginError, WindlassError
 from windlass.logs import get_logger
+from windlass.plugin.contexts import DriverContext
 from windlass.plugin.isolation.contracts import KINDS, describe_mismatch, is_plain
 from windlass.plugin.isolation.peer import DRIVER, LostError, Peer, RemoteError
 from windlass.plugin.isolation.startup import interpreter
@@ -62,10 +63,10 @@ class IsolatedDriver:
     """
 
     def __init__(
-        self, which: Isolated, config: Mapping[str, Any], timeouts: Timeouts, on_failure: Callable[[str], None]
+        self, which: Isolated, context: DriverContext, timeouts: Timeouts, on_failure: Callable[[str], None]
     ) -> None:
         self._which = which
-        self._config = config
+        self._context = context
         self._timeouts = timeouts
         self._on_failure = on_failure
         self._kind = KINDS[which.hook]
@@ -93,7 +94,7 @@ class IsolatedDriver:
         parent.settimeout(self._timeouts.start_seconds)
         which = self._which
         try:
-            parent.sendall(encode((which.module, which.hook, which.name, self._config), reject_reference))
+            parent.sendall(encode((which.module, which.hook, which.name, self._context), reject_reference))
             outcome, description = decode(
                 _read_exactly(parent, int.from_bytes(_read_exactly(parent, LENGTH_BYTES), "big")), lambda *_: None
             )
@@ -270,8 +271,8 @@ def _read_exactly(connection: socket.socket, size: int) -> bytes:
 
 
 def build_isolated(
-    which: Isolated, config: Mapping[str, Any], timeouts: Timeouts, on_failure: Callable[[str], None]
+    which: Isolated, context: DriverContext, timeouts: Timeouts, on_failure: Callable[[str], None]
 ) -> IsolatedDriver | None:
     """Return the driver, or None if its plugin builds none. Raises PluginError if it cannot be built."""
-    driver = IsolatedDriver(which, config, timeouts, on_failure)
+    driver = IsolatedDriver(which, context, timeouts, on_failure)
     return driver if driver.is_built else None

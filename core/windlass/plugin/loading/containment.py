@@ -16,7 +16,7 @@ from windlass.config import PluginsConfig
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
-from windlass.plugin.building import context_for, let_yaml_dump_contexts
+from windlass.plugin.building import context_for
 from windlass.plugin.contexts import DriverContext
 from windlass.plugin.isolation.guarding import PluginCalls
 from windlass.plugin.isolation.guards import GUARDS
@@ -26,16 +26,9 @@ from windlass.plugin.loading.contract import HOST_DRIVERS, protocol_mismatch
 from windlass.plugin.loading.records import PluginRecord, PluginState, label
 from windlass.plugin.loading.sections import Sections
 from windlass.plugin.loading.selection import full_name
-from windlass.plugin.registration import DriverRegistration, builder_of
+from windlass.plugin.registration import DriverRegistration
 
 BUILD_ERRORS = Errors(expected=(WindlassError,), unchanged=(Exception,), raised=PluginError)
-CHECKED = HOST_DRIVERS | {
-    hookspecs.register_admission_plugins.__name__,
-    hookspecs.register_scheduler_plugins.__name__,
-    hookspecs.register_authenticators.__name__,
-    hookspecs.register_authorizers.__name__,
-}
-"""The hooks whose `build` may also be called with a plain mapping, to which the plugin's section is added."""
 log = get_logger(__name__)
 
 
@@ -60,7 +53,7 @@ class Containment:
 
     def class_conforms(self, author: PluginRecord, hook: str, registration: Any) -> bool:
         """Check a driver whose `build` is its class. Other drivers are checked when they are built."""
-        build = builder_of(registration)
+        build = getattr(registration, "build", None)
         if author.is_third_party and isinstance(build, type):
             mismatch = protocol_mismatch(hook, build)
             if mismatch:
@@ -84,8 +77,8 @@ class Containment:
         name = full_name(hook, label(registration))
 
         def build(context: Any) -> Any:
-            if hook in CHECKED:
-                context = self._driver_config(owner.name, hook, context)
+            if hook == hookspecs.register_scheduler_plugins.__name__:
+                context = self._scheduler_options(owner.name, context)
             calls = self.calls_of(author)
             built = self.build(author, name, partial(registration.build, context))
             if built is None:
@@ -111,15 +104,13 @@ class Containment:
         """Return what interrupts third-party code in the current thread."""
         return Interrupter(self._owner_of, self._config.interrupt_seconds)
 
-    def _driver_config(self, owner: str, hook: str, config: Mapping[str, Any]) -> dict[str, Any]:
-        if isinstance(config, DriverContext):
-            return config
-        if hook == hookspecs.register_scheduler_plugins.__name__:
-            try:
-                return self._sections.overridden(owner, config)
-            except ConfigError as error:  # the plugin may cope with these options
-                log.warning("plugin_mistake", detail=f"options in a scheduler profile: {error}")
-        return {**(self._sections.validated(owner) if self._sections.declared(owner) else {}), **config}
+    def _scheduler_options(self, owner: str, options: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a scheduler plugin's section with the options of a profile."""
+        try:
+            return self._sections.overridden(owner, options)
+        except ConfigError as error:  # the plugin may cope with these options
+            log.warning("plugin_mistake", detail=f"options in a scheduler profile: {error}")
+        return {**(self._sections.validated(owner) if self._sections.declared(owner) else {}), **options}
 
     def isolate(self, record: PluginRecord, hook: str, registrations: Sequence[Any]) -> Sequence[Any]:
         """Make the host drivers of a plugin with `isolate = true` start in a separate process."""
@@ -134,12 +125,12 @@ class Containment:
             if conforming
         ]
 
-    def _build_isolated(self, record: PluginRecord, hook: str, name: str, config: Mapping[str, Any]) -> Any:
+    def _build_isolated(self, record: PluginRecord, hook: str, name: str, context: DriverContext) -> Any:
         from windlass.plugin.isolation.driver import Isolated, Timeouts, build_isolated  # noqa: PLC0415 - rarely needed
 
         driver = Isolated(record.name, record.module, hook, name)
         timeouts = Timeouts(start_seconds=self._config.deadline_seconds)
-        return build_isolated(driver, config, timeouts, partial(record.note_failure, hangs=False))
+        return build_isolated(driver, context, timeouts, partial(record.note_failure, hangs=False))
 
     def build_on_trial(self, record: PluginRecord, hook: str, registration: DriverRegistration) -> None:
         """Build a third-party driver, which checks it against its Protocols. None of its methods is called."""
@@ -149,7 +140,6 @@ class Containment:
             section = self._sections.validated(record.name)
         except ConfigError, PluginError:
             return  # reported by `Sections.errors`
-        let_yaml_dump_contexts()
         with TemporaryDirectory(ignore_cleanup_errors=True) as state_dir:
             services = {"node_name": "trial", "state_dir": state_dir} if hook in HOST_DRIVERS else {}
             context = context_for(hook, section, services)

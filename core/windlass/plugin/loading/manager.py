@@ -22,7 +22,7 @@ from windlass.distributions import installed_entry_points
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
-from windlass.plugin.building import context_for, let_yaml_dump_contexts
+from windlass.plugin.building import context_for
 from windlass.plugin.files import find_files
 from windlass.plugin.introspection import REGISTERING_HOOKS, SPECS
 from windlass.plugin.isolation.guarding import PluginCalls
@@ -263,8 +263,6 @@ class PluginManager:
 
     def build(self, hook: Callable[[], Sequence[Any]], owned: Owned[Any], services: Mapping[str, Any]) -> Any:
         """Call a registration's `build` with the hook's context, which has its plugin's section and the services."""
-        if self.has_third_parties:
-            let_yaml_dump_contexts()
         return owned.value.build(context_for(hook.__name__, self.section(owned.owner), services))
 
     def driver(self, hook: DriverHook, name: str, config: Mapping[str, Any]) -> Any:

@@ -34,7 +34,6 @@ from windlass.plugin.loading.manager import Owned, PluginManager
 from windlass.plugin.loading.mistakes import driver_mistakes
 from windlass.plugin.loading.records import PluginState
 from windlass.plugin.node_workers import NodeWorker
-from windlass.plugin.registration import builder_of
 from windlass.plugin.traces import TraceFormat
 
 ADMISSION = hookspecs.register_admission_plugins.__name__
@@ -73,8 +72,8 @@ def find_driver_mistakes(plugins: PluginManager, store: type) -> Iterator[str]:
                 continue
             with TemporaryDirectory(ignore_cleanup_errors=True) as directory:
                 driver = _try(plugins, partial(_build, plugins, hook, owned, directory))
-            if driver is None and isinstance(builder_of(owned.value), type):
-                driver = builder_of(owned.value)
+            if driver is None and isinstance(getattr(owned.value, "build", None), type):
+                driver = owned.value.build
             if driver is not None:
                 for mistake in driver_mistakes(driver, protocols, is_complete=hook in mandatory):
                     yield f"{record.title}: {hook}: {mistake}"

@@ -84,7 +84,7 @@ class SimulatedCluster:
         scheme = Scheme(owned.value for owned in self._plugins.registrations(hookspecs.register_kinds))
         self._cache = WatchCache(self.store, scheme, self.clock)
         admission = [
-            owned.value.build(self._plugins.section(owned.owner))
+            self._plugins.build(hookspecs.register_admission_plugins, owned, {})
             for owned in self._plugins.drivers(hookspecs.register_admission_plugins).values()
         ]
         certificates = self._plugins.driver(hookspecs.register_authenticators, "certificate", {})

@@ -480,7 +480,7 @@ class CriDriver:
         return self._inventory.events.follow()
 
 
-def build(values: Mapping[str, Any], *, is_own_daemon: bool) -> CriDriver:
+def build(values: NodeContext | Mapping[str, Any], *, is_own_daemon: bool) -> CriDriver:
     """Build the driver from its context. Raises ConfigError."""
     context = NodeContext.of(values)
     config = context.config
@@ -491,7 +491,7 @@ def build(values: Mapping[str, Any], *, is_own_daemon: bool) -> CriDriver:
     limits = {key: config[key] for key in ("log_max_bytes", "log_max_files") if key in config}
     settings = Settings(context.node_name, state_dir, LogSettings(state_dir / "logs", **limits))
     if is_own_daemon:
-        settings = replace(settings, registries=RegistrySettings.from_config(context, os.environ))
+        settings = replace(settings, registries=RegistrySettings.from_config(context.image_registries, os.environ))
     else:
         settings = replace(
             settings, cgroup_driver=config.get("cgroup_driver", "cgroupfs"), cni_dirs=cni.directories(config)

@@ -34,7 +34,7 @@ def endpoint_of(settings: Mapping[str, Any]) -> str:
 
 def of_containerd(context: PrerequisitesContext) -> Prerequisites:
     """Return the prerequisites of a node with its own containerd."""
-    registries = RegistrySettings.from_config(context, os.environ)
+    registries = RegistrySettings.from_config(context.image_registries, os.environ)
     daemon = containerd.daemon(
         context.state_dir,
         context.run_dir,

@@ -613,7 +613,7 @@ async def read_profile(name: str) -> str:
         raise RuntimeDriverError(message, reason="CreateContainerError") from error
 
 
-def build(values: Mapping[str, Any]) -> DockerDriver:
+def build(values: NodeContext | Mapping[str, Any]) -> DockerDriver:
     """Build the driver from its context."""
     context = NodeContext.of(values)
     config = context.config

@@ -162,7 +162,7 @@ def _inspect(endpoint: str, context: PrerequisitesContext) -> Iterator[Finding]:
     if needs_settings and all(finding.level is not Level.FAILED for finding in findings):
         yield Finding(Level.OK, CHECK, f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}")
         # The shell's proxy is no reason to expect one in the daemon.
-        yield from check_docker(RegistrySettings.from_config(context, {}), info)
+        yield from check_docker(RegistrySettings.from_config(context.image_registries, {}), info)
         yield from check_cdi(info, cdi_files)
 
 

@@ -459,7 +459,7 @@ class HollowDriver:
             self._subscribers.discard(queue)
 
 
-def build(values: Mapping[str, Any]) -> HollowDriver:
+def build(values: NodeContext | Mapping[str, Any]) -> HollowDriver:
     """Build the driver from its context."""
     context = NodeContext.of(values)
     clock = context.config.get("clock") or SystemClock()

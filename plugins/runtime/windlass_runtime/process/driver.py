@@ -572,7 +572,7 @@ def _signal(pid: int, number: int, *, group: bool = False) -> None:
             (os.killpg if group else os.kill)(pid, number)
 
 
-def build(values: Mapping[str, Any]) -> ProcessDriver:
+def build(values: NodeContext | Mapping[str, Any]) -> ProcessDriver:
     """Build the driver from its context."""
     context = NodeContext.of(values)
     isolated = bool(context.config.get("isolated", isolation.is_default(context.state_dir)))
@@ -584,7 +584,7 @@ def driver_options(context: NodeContext, *, isolated: bool) -> dict[str, Any]:
     config = context.config
     chosen = {key: int(config[key]) for key in ("log_max_bytes", "log_max_files", "pids_limit") if key in config}
     clock = config.get("clock") or SystemClock()
-    registries = RegistrySettings.from_config(context, os.environ)
+    registries = RegistrySettings.from_config(context.image_registries, os.environ)
     return {
         "clock": clock,
         "settings": Settings(isolated=isolated, **chosen),

@@ -14,9 +14,9 @@ TOY = """
 from marshmallow import Schema, fields
 from windlass_runtime.hollow.driver import build
 
-def toy(config):
+def toy(context):
     driver = build({"node_name": "one"})
-    driver.close = lambda: close(config["trace"])
+    driver.close = lambda: close(context.config["trace"])
     %s
     return driver
 

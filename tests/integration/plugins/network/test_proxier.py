@@ -7,6 +7,7 @@ import pytest
 from tests.support.nftables import node_config, running_proxy
 from tests.support.server_parts import build_app, server_over
 from tests.support.waiting import eventually
+from windlass import AuthenticatorContext
 from windlass.api.config import ApiConfig
 from windlass.apis.resources import ENDPOINTSLICES, PODS, SERVICES
 from windlass.apiserver.lifespan import prepare_store
@@ -49,7 +50,7 @@ async def clients(tmp_path):
     cache = WatchCache(store, scheme, clock)
     following = asyncio.ensure_future(cache.run())
     await cache.wait_synced()
-    identities = {"pki_dir": str(tmp_path), "reader": CacheReader(cache, scheme), "clock": clock}
+    identities = AuthenticatorContext(pki_dir=tmp_path, reader=CacheReader(cache, scheme), clock=clock)
     app = build_app(
         scheme=scheme, store=store, cache=cache, authenticators=[driver for one in register_authenticators() if (driver := one.build(identities))], clock=clock,
         authorizers=[driver for one in register_authorizers() if (driver := one.build(identities))],

@@ -8,6 +8,7 @@ import pytest
 
 from tests.support.server_parts import build_app, server_over
 from tests.support.waiting import eventually
+from windlass import AuthenticatorContext, NodeContext
 from windlass.api.config import ApiConfig
 from windlass.apis.resources import CONFIGMAPS, PODS, SECRETS, SERVICEACCOUNTS
 from windlass.apiserver.lifespan import prepare_store
@@ -41,7 +42,7 @@ class Node:
         as_node = Client(InProcessTransport(app, user="system:node:n1", groups=["system:nodes"]))
         node = VolumeNode(data_dir, ("192.0.2.1",), {}, 1 << 30, lambda _pod, *event: self.events.append(event))
         self.volumes = VolumeManager(
-            node, {r.name: r.build({}) for r in register_volume_drivers()}, as_node, SystemClock()
+            node, {r.name: r.build(NodeContext.of({})) for r in register_volume_drivers()}, as_node, SystemClock()
         )
 
     async def pod(self, *sources, name="web", node="n1", **spec):
@@ -82,7 +83,7 @@ async def node(tmp_path):
     cache = WatchCache(store, scheme, clock)
     following = asyncio.ensure_future(cache.run())
     await cache.wait_synced()
-    identities = {"pki_dir": str(tmp_path / "pki"), "reader": CacheReader(cache, scheme), "clock": clock}
+    identities = AuthenticatorContext(pki_dir=tmp_path / "pki", reader=CacheReader(cache, scheme), clock=clock)
 
     def built(registrations):
         return [driver for driver in (item.build(identities) for item in registrations) if driver is not None]
@@ -90,7 +91,7 @@ async def node(tmp_path):
     authenticators = built(register_authenticators())
     app = build_app(
         scheme=scheme, store=store, cache=cache, authenticators=authenticators, authorizers=built(register_authorizers()),
-        admission=built(register_admission_plugins()), clock=clock, config=ApiConfig(pki_dir=identities["pki_dir"]),
+        admission=built(register_admission_plugins()), clock=clock, config=ApiConfig(pki_dir=str(identities.pki_dir)),
     )  # fmt: skip
     made = Node(app, authenticators, tmp_path / "agent")
     running = asyncio.ensure_future(made.volumes.run())

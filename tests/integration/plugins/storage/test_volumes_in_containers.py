@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.waiting import eventually
+from windlass import NodeContext
 from windlass.clock import SystemClock
 from windlass.errors import NotFoundError, RuntimeDriverError
 from windlass.plugin.hostfs import mounts
@@ -47,7 +48,7 @@ class Machine:
         node = VolumeNode(data_dir, ("192.0.2.1",), {}, 1 << 30, lambda _pod, *event: self.events.append(event))
         objects = Objects(config={"data": {"key": "value"}}, secret={"data": {"key": "czNjcmV0"}})
         self.volumes = VolumeManager(
-            node, {r.name: r.build({}) for r in register_volume_drivers()}, objects, SystemClock()
+            node, {r.name: r.build(NodeContext.of({})) for r in register_volume_drivers()}, objects, SystemClock()
         )
 
     @asynccontextmanager

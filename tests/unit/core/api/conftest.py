@@ -14,6 +14,7 @@ from aiohttp import web
 
 from tests.support.pods import pod_manifest
 from tests.support.server_parts import built_server, server_entry_points, server_plugins
+from windlass import AuthenticatorContext
 from windlass.api.config import ApiConfig
 from windlass.apiserver.lifespan import prepare_store
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
@@ -229,7 +230,8 @@ async def api(config, log_backend, stream_backend, store, hooks, monkeypatch):
     clock, scheme = FakeClock(), builtin_scheme()
     cache = WatchCache(store, scheme, clock)
 
-    def built(registrations, **context):
+    def built(registrations, **services):
+        context = AuthenticatorContext.of(services)
         return [driver for driver in (item.build(context) for item in registrations) if driver is not None]
 
     server = built_server(

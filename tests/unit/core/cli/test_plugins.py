@@ -67,8 +67,8 @@ def test_check_reports_every_runtime_that_up_would_reject(run, tmp_path):
     faults = {
         "a": ("close(self, now)", "Half", "Half has close(self, now), which is called as close(self)"),
         "b": ("close(self)", "Half", "Half lacks start, status, run_pod_sandbox"),
-        "c": ("close(self)", "lambda config: Half(config['state_dir'])", "Half lacks start, status, run_pod_sandbox"),
-        "d": ("close(self)", "lambda config: config['typo']", "cannot be built: KeyError: 'typo'"),
+        "c": ("close(self)", "lambda context: Half(context.state_dir)", "Half lacks start, status, run_pod_sandbox"),
+        "d": ("close(self)", "lambda context: context.config['typo']", "cannot be built: KeyError: 'typo'"),
         "e": ("start(self, now)", "Half", "Half has start(self, now), which is called as start(self)"),
     }
     for name, (method, build, _) in faults.items():
@@ -83,8 +83,12 @@ def test_check_reports_every_runtime_that_up_would_reject(run, tmp_path):
 @pytest.mark.parametrize(
     ("hook", "build", "words"),
     [
-        ("register_volume_drivers", "lambda config: config['typo']", "cannot be built: KeyError: 'typo'"),
-        ("register_admission_plugins", "lambda config: config['state_dir']", "cannot be built: KeyError: 'state_dir'"),
+        ("register_volume_drivers", "lambda context: context.config['typo']", "cannot be built: KeyError: 'typo'"),
+        (
+            "register_admission_plugins",
+            "lambda context: context.config['state_dir']",
+            "cannot be built: KeyError: 'state_dir'",
+        ),
         (
             "register_scheduler_plugins",
             "lambda _: 1 / 0",

@@ -103,7 +103,7 @@ def check(tmp_path, monkeypatch):
             driver("authorizers", "def authorize(self, attributes): ..."),
             "is called as authorize(self, attributes, reader)",
         ),
-        (driver("authenticators", "", "lambda config: Mine(config['reader'])"), "Mine lacks authenticate"),
+        (driver("authenticators", "", "lambda context: Mine(context.reader)"), "Mine lacks authenticate"),
         (driver("authenticators", "async def authenticate(self, credentials): ..."), "must not be `async def`"),
         (driver("stores", ""), "Mine lacks start, close, create"),
         (driver("stores", "def __init__(self, config): raise OSError"), "Mine lacks start, close, create"),

@@ -25,7 +25,7 @@ GOOD = """
     @hookimpl
     def register_runtimes():
         from unittest.mock import Mock
-        return [DriverRegistration("toy", lambda config: Mock(config=dict(config)))]
+        return [DriverRegistration("toy", lambda context: Mock(config=context.config))]
 """
 
 
@@ -34,7 +34,7 @@ def test_a_good_plugin_is_loaded_and_its_driver_built_by_name(make_plugin):
     manager.check()
     record = manager.records["good"]
     assert (record.state, record.hooks, record.version) == (PluginState.LOADED, ["register_runtimes"], "1.2")
-    assert manager.driver(hookspecs.register_runtimes, "toy", {"state_dir": "x"}).config == {"state_dir": "x"}
+    assert manager.driver(hookspecs.register_runtimes, "toy", {"endpoint": "x"}).config == {"endpoint": "x"}
     assert record.drivers == ["runtimes/toy"]
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from windlass import StoreContext
 from windlass.errors import ConfigError
 from windlass.store.memory import MemoryStore
 from windlass.store.plugin import register_stores
@@ -11,7 +12,7 @@ from windlass.store.zookeeper import ZooKeeperStore
 
 def build(scheme, tmp_path, url="", **more):
     registrations = {registration.name: registration for registration in register_stores()}
-    return registrations[scheme].build({"url": url, "data_dir": str(tmp_path), **more})
+    return registrations[scheme].build(StoreContext.of({"url": url, "data_dir": tmp_path, **more}))
 
 
 def test_register_stores_builds_each(tmp_path):

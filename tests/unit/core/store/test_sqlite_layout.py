@@ -8,6 +8,7 @@ from contextlib import closing
 import pytest
 
 from tests.support import stored
+from windlass import StoreContext
 from windlass.store.plugin import register_stores
 from windlass.store.sqlite import database, layout
 from windlass.store.sqlite.file import open_database
@@ -45,7 +46,7 @@ def convert(path):
 
 async def started_store(directory, workers=1):
     (registration,) = (found for found in register_stores() if found.name == "sqlite")
-    store = registration.build({"data_dir": str(directory), "workers": workers})
+    store = registration.build(StoreContext.of({"data_dir": directory, "workers": workers}))
     await store.start()
     return store
 

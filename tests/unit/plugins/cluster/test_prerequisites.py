@@ -25,13 +25,13 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisit
 
 @hookimpl
 def register_runtimes():
-    return [DriverRegistration({name!r}, lambda config: None, replaces={replaces!r})]
+    return [DriverRegistration({name!r}, lambda context: None, replaces={replaces!r})]
 
 @hookimpl
 def register_prerequisites():
-    return [DriverRegistration("runtimes/mine", lambda config: {prerequisites})]
+    return [DriverRegistration("runtimes/mine", lambda context: {prerequisites})]
 """
-FAILS = 'Prerequisites(lambda: [Finding(Level.FAILED, "mine", "no socket for " + config["node_name"], "install it")])'
+FAILS = 'Prerequisites(lambda: [Finding(Level.FAILED, "mine", "no socket for " + context.node_name, "install it")])'
 CLUSTER = Cluster("sqlite", "mine", 7443, "n1", "127.0.0.1", "", network="none", plugins_dirs="")
 
 

@@ -4,6 +4,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from tests.support.scheduler_cluster import running, settle
+from windlass import SchedulerContext
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.loading.config import validate_section
@@ -15,7 +16,7 @@ PACKING = {"packing": {"plugins": {"NodeResourcesFit": {"scoring_strategy": "Mos
 
 def read_config(sections, registrations):
     config = validate_section("framework", plugin.register_config_schema(), sections)
-    plugin.register_schedulers()[0].build({**config, "scheduler_plugins": registrations})
+    plugin.register_schedulers()[0].build(SchedulerContext(config=config, scheduler_plugins=registrations))
     return config
 
 

@@ -117,7 +117,7 @@ async def _unhandled(finalizers: Iterable[str], cluster: ClusterReader) -> list[
     """Return the finalizers of the Operators that no process runs; none if the reports do not show that."""
 
     async def read() -> set[str]:
-        running = set()
+        running: set[str] = set()
         async for report in cluster.scan(PLUGINREPORTS):
             for plugin in report["spec"].get("plugins") or ():
                 running.update(driver for driver in plugin.get("drivers") or () if driver.startswith("controllers/"))

@@ -25,7 +25,7 @@ PROBE_SECONDS = 5.0
 
 def check_pulls(context: PrerequisitesContext) -> Iterator[Finding]:
     """Check the settings, and for `doctor` also the system's CAs, Docker's logins and the configured servers."""
-    settings = RegistrySettings.from_config(context, os.environ)
+    settings = RegistrySettings.from_config(context.image_registries, os.environ)
     yield from check_settings(settings)
     if context.thorough:
         yield from _check_system_cas()

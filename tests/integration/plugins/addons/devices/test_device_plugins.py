@@ -11,7 +11,7 @@ import pytest
 from tests.support.kubelet_node import kubelet_interfaces
 from tests.support.kubelet_plugins import TestDevicePlugin, pod_resources
 from tests.support.pods import build_pod
-from windlass import RuntimeDriverError, WindlassError
+from windlass import NodeContext, RuntimeDriverError, WindlassError
 from windlass.files import short_path
 from windlass.plugin.interfaces.devices import DeviceAllocation
 from windlass.plugin.interfaces.runtime import Device, Mount
@@ -196,7 +196,7 @@ async def test_a_kubelets_directory_is_left_alone(node, name):
 
 def csi_plugin(node):
     config = {"kubelet_dir": str(node.root), "state_dir": str(node.directory / "n1/volumes/csi"), "node_name": "n1"}
-    return register_volume_drivers()[0].build(config)
+    return register_volume_drivers()[0].build(NodeContext.of(config))
 
 
 async def test_the_socket_of_a_kubelet_that_starts_later_is_kept(node):

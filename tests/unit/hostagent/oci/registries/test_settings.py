@@ -13,7 +13,7 @@ from windlass_oci.registries.settings import Endpoint, RegistrySettings
 def settings(environ=None, **section):
     written = {"windlass-hostagent": {"registries": section}}
     valid = validate_section("windlass-hostagent", register_config_schema(), written)
-    return RegistrySettings.from_config({"image_registries": valid["registries"]}, environ or {})
+    return RegistrySettings.from_config(valid["registries"], environ or {})
 
 
 def test_mirrors_come_before_the_registry():

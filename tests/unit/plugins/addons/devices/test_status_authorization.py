@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass import AdmissionRequest
+from windlass import AdmissionRequest, DriverContext
 from windlass.errors import InvalidError
 from windlass.plugin.interfaces.authn import Decision, UserInfo
 from windlass_devices.claims.authorization import POD_NAME
@@ -27,7 +27,7 @@ REPORTED = ALLOCATED | {"devices": [DEVICE]}
     ],
 )
 def test_each_part_needs_its_permission(old, new, node_name, sufficient, insufficient):
-    plugin = REGISTRATION.build({})
+    plugin = REGISTRATION.build(DriverContext())
 
     def write(permission):
         request = AdmissionRequest(

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support import go_client
 from tests.support.server_parts import build_app, server_plugins
+from windlass import AuthenticatorContext
 from windlass.api.config import ApiConfig
 from windlass.apimachinery.protobuf import MEDIA_TYPE
 from windlass.clock import parse_rfc3339
@@ -28,7 +29,7 @@ async def api(api, store, tmp_path):
     """The API with a directory for keys."""
     scheme = builtin_scheme()
     cache = WatchCache(store, scheme, api.clock)
-    identities = {"pki_dir": str(tmp_path), "reader": CacheReader(cache, scheme), "clock": api.clock}
+    identities = AuthenticatorContext(pki_dir=tmp_path, reader=CacheReader(cache, scheme), clock=api.clock)
 
     def built(registrations):
         return [driver for driver in (item.build(identities) for item in registrations) if driver is not None]

@@ -191,9 +191,10 @@ def test_a_driver_that_a_function_builds_is_judged_when_it_is_built(make_plugin,
             loose = Mock({method}=lambda *arguments: None)
             return [DriverRegistration("odd", lambda _: Odd()), DriverRegistration("loose", lambda _: loose)]
     """))  # fmt: skip
-    assert manager.driver(getattr(hookspecs, f"register_{hook}"), "loose", {})
+    registered = manager.drivers(getattr(hookspecs, f"register_{hook}"))
+    assert registered["loose"].value.build({})
     with pytest.raises(PluginError, match=rf"plugin odd .*Odd has {method}\(self\), which is called as"):
-        manager.driver(getattr(hookspecs, f"register_{hook}"), "odd", {})
+        registered["odd"].value.build({})
     assert manager.records["odd"].state is PluginState.FAILED
 
 

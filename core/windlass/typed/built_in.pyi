@@ -4388,6 +4388,8 @@ class ReportedPlugin(TypedDict):
     """Why the plugin is not loaded, or the last error of a loaded plugin."""
     drivers: ReadOnly[NotRequired[Sequence[str]]]
     """Registrations that the process uses, such as `runtimes/docker`."""
+    volumeSources: ReadOnly[NotRequired[Sequence[str]]]
+    """Volume sources and provisioners that its volume drivers serve."""
     failures: ReadOnly[NotRequired[Sequence[PluginFailure]]]
     """The latest calls that are overdue, or have failed in the last hour."""
     fromCluster: ReadOnly[NotRequired[bool]]

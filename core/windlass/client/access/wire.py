@@ -21,6 +21,8 @@ KEEPALIVE_INTERVAL_SECONDS = 5
 KEEPALIVE_PROBES = 3
 
 CHUNK_BYTES = 64 * 1024
+TLS_RECORD_BYTES = 16 * 1024
+MAX_RECORDS = 8
 
 
 class ProtocolError(OSError):
@@ -95,12 +97,20 @@ class Wire:
         await self._waiter.let_others_run()
         while True:
             try:
-                with self._lock, _isolating_errors():
-                    return self._socket.recv(CHUNK_BYTES)
+                return self._receive()
             except BlockingIOError, ssl.SSLWantReadError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=False)
             except ssl.SSLWantWriteError:
                 await self._waiter.until_ready(self._descriptor, self.timeout_seconds, to_write=True)
+
+    def _receive(self) -> bytes:
+        """Return what has arrived. TLS gives one record for each call, and the parsers cost less with more at once."""
+        with self._lock, _isolating_errors():
+            parts = [self._socket.recv(CHUNK_BYTES)]
+            with suppress(OSError), _isolating_errors():  # the next call fails, or finds the end
+                while len(parts[-1]) == TLS_RECORD_BYTES and len(parts) < MAX_RECORDS:
+                    parts.append(self._socket.recv(CHUNK_BYTES))
+        return b"".join(parts)
 
     async def send(self, data: bytes) -> None:
         """Send data, and wait until the kernel has all of it. After a cancellation, the next call sends the rest."""

@@ -5,21 +5,14 @@ UTF-16, and Git may check files out with CRLF. Every reader of such a file goes 
 these forms give the same result.
 """
 
-import codecs
+import io
+import json
 import re
 from pathlib import Path
 
 from windlass.errors import ConfigError, WindlassError
 
 MAX_BYTES = 16 << 20
-# UTF-32 comes first: its little-endian mark starts with UTF-16's.
-_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
-_UNMARKED = ((re.compile(rb"[^\0]\0[^\0]\0"), "utf-16-le"), (re.compile(rb"\0[^\0]\0[^\0]"), "utf-16-be"))
 _PASTED = (
     (re.compile(r"^```", re.MULTILINE), "remove the Markdown code fence"),
     (re.compile(r"\u00a0"), "replace the no-break space (U+00A0) with an ordinary space"),
@@ -36,21 +29,20 @@ class EncodingError(WindlassError):
 def decode_text(data: bytes) -> str:
     """Decode UTF-8, UTF-16 or UTF-32. Return text with LF line endings and no byte order marks.
 
-    Legacy encodings are not guessed, because a wrong guess would silently change a name or a password.
-    Raises EncodingError.
+    The first bytes determine the encoding, by the rule of JSON and YAML. Legacy encodings are not guessed, because a
+    wrong guess would silently change a name or a password. Raises EncodingError.
     """
-    encoding = _encoding_of(data)
     try:
-        text = _normalize(data.decode(encoding))
+        text = io.TextIOWrapper(io.BytesIO(data), json.detect_encoding(data)).read()
     except UnicodeDecodeError as error:
-        line = _normalize(data[: error.start].decode(encoding, "replace")).count("\n") + 1
-        raise EncodingError(
-            f"line {line}: byte 0x{data[error.start]:02x} is not valid {encoding.upper()}; save the file as UTF-8"
-        ) from None
+        line = error.object[: error.start].decode(error.encoding).count("\n") + 1
+        problem = f"byte 0x{error.object[error.start]:02x} is not valid {error.encoding.upper()}"
+        raise EncodingError(f"line {line}: {problem}; save the file as UTF-8") from None
     if "\0" in text:
         line = text.count("\n", 0, text.index("\0")) + 1
         raise EncodingError(f"line {line}: found a NUL byte; the file is binary or mixes encodings; save it as UTF-8")
-    return text
+    # `cat a b` leaves the second file's mark at the start of a line.
+    return text.lstrip(_BOM).replace(f"\n{_BOM}", "\n").removesuffix(_DOS_END_OF_FILE)
 
 
 def read_start(path: Path, max_bytes: int) -> bytes:
@@ -76,15 +68,3 @@ def paste_hint(text: str, line: int) -> str:
     """Return a suffix for a syntax error on a line, counted from 1, if copying from a web page may explain it."""
     nearby = "\n".join(text.split("\n", line)[max(line - 2, 0) : line])  # parsers often notice one line late
     return next((f"; {hint}" for pattern, hint in _PASTED if pattern.search(nearby)), "")
-
-
-def _encoding_of(data: bytes) -> str:
-    marked = (encoding for mark, encoding in _MARKS if data.startswith(mark))
-    unmarked = (encoding for pattern, encoding in _UNMARKED if pattern.match(data))
-    return next(marked, None) or next(unmarked, "utf-8")
-
-
-def _normalize(text: str) -> str:
-    text = text.replace("\r\n", "\n").replace("\r", "\n")
-    # `cat a b` leaves the second file's mark at the start of a line.
-    return text.lstrip(_BOM).replace(f"\n{_BOM}", "\n").removesuffix(_DOS_END_OF_FILE)

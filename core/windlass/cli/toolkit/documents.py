@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Obj, WindlassError
-from windlass.config.text import read_start
+from windlass.config.text import EncodingError, decode_text, read_start
 
 MAX_BYTES = 2**20
 """What a Secret or a ConfigMap can hold."""
@@ -27,6 +27,14 @@ def read_limited(path: str) -> bytes:
     if len(content) > MAX_BYTES:
         raise WindlassError(f"{path}: the file is larger than 1 MiB")
     return content
+
+
+def read_limited_text(path: str) -> str:
+    """Like `read_limited`, for a text file."""
+    try:
+        return decode_text(read_limited(path))
+    except EncodingError as error:
+        raise WindlassError(f"{path}: {error}") from None
 
 
 def to_json(obj: Obj) -> str:

@@ -10,7 +10,7 @@ import click
 
 from windlass import Obj
 from windlass.apimachinery.parsing.yamlwrite import to_yaml
-from windlass.cli.toolkit.documents import as_go_json, read_limited, to_json, without_managed_fields
+from windlass.cli.toolkit.documents import as_go_json, read_limited_text, to_json, without_managed_fields
 from windlass.cli.toolkit.tables import NONE, Columns
 from windlass.cli.toolkit.templates import Part, evaluate, parse_template, relaxed_path, values_at
 
@@ -30,7 +30,7 @@ def printer_for(output: str, *, no_headers: bool = False, show_managed_fields: b
     if not argument:
         raise click.UsageError(f"-o {name} needs a value, as in -o {name}=...")
     if name.endswith("-file"):
-        argument = read_limited(argument).decode(errors="replace")
+        argument = read_limited_text(argument)
     if name.startswith("jsonpath"):
         return partial(_print_template, parse_template(argument), as_json=name == "jsonpath-as-json")
     columns = _columns_of_file(argument) if name.endswith("-file") else _columns_of_list(argument)

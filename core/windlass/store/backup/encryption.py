@@ -11,6 +11,7 @@ The two parameter sets of scrypt are among those that OWASP's Password Storage C
 import base64
 import io
 import os
+import re
 from collections.abc import Iterator, Mapping
 from enum import Enum
 from pathlib import Path
@@ -23,6 +24,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
+from windlass.config.text import MAX_BYTES, EncodingError, decode_text, read_start
 from windlass.errors import BackupError
 from windlass.store.backup.format import Output
 from windlass.store.backup.memory import spare_memory_bytes
@@ -113,11 +115,40 @@ def is_intact(path: Path, passphrase: str) -> bool:
 
 
 def read_passphrase(path: Path) -> str:
-    """Return the first line of a file. Raises BackupError if it is unreadable or empty."""
+    """Return the first line of a text file. Raises BackupError if it is unreadable or empty."""
+    return _first_line(_read_passphrase_file(path), path)
+
+
+def read_passphrase_for(encrypted: bytes, path: Path) -> str:
+    """Like `read_passphrase`, to open a stored backup. Blocks.
+
+    Up to 0.6.0, the passphrase was the bytes of the first line, also in a file that is UTF-16 or no text at all.
+    """
+    content = _read_passphrase_file(path)
+    stored = re.split("[\r\n]", content.decode("utf-8-sig", "surrogateescape"))[0]
     try:
-        passphrase = path.read_text(encoding="utf-8-sig", errors="surrogateescape").partition("\n")[0]
+        passphrase = _first_line(content, path)
+        if passphrase != stored:
+            decrypt(encrypted, passphrase)
+    except BackupError:
+        if not stored:
+            raise
+        return stored
+    return passphrase
+
+
+def _read_passphrase_file(path: Path) -> bytes:
+    try:
+        return read_start(path, MAX_BYTES)
     except OSError as error:
         raise BackupError(f"cannot read the passphrase file {path}: {error.strerror}") from error
+
+
+def _first_line(content: bytes, path: Path) -> str:
+    try:
+        passphrase = decode_text(content).partition("\n")[0]
+    except EncodingError as error:
+        raise BackupError(f"the passphrase file {path} is not text: {error}") from None
     if not passphrase:
         raise BackupError(f"the first line of the passphrase file {path} is empty")
     return passphrase

@@ -83,11 +83,13 @@ async def write_encrypted(write: Write, encrypting: Callable[[Output], Encryptin
 
 
 @contextmanager
-def open_backup(path: Path, passphrase: Callable[[], str]) -> Iterator[tuple[IO[bytes], dict[str, bytes]]]:
-    """Yield the plain backup and the included keys. `passphrase` is called only if it is needed. Raises BackupError."""
+def open_backup(path: Path, passphrase: Path | Callable[[], str]) -> Iterator[tuple[IO[bytes], dict[str, bytes]]]:
+    """Yield the plain backup and the included keys. `passphrase` is used only if it is needed. Raises BackupError."""
     with path.open("rb") as file:
         if file.peek(len(encryption.MAGIC)).startswith(encryption.MAGIC):
-            backup, keys = encryption.decrypt(file.read(), passphrase())
+            content = file.read()
+            words = passphrase() if callable(passphrase) else encryption.read_passphrase_for(content, passphrase)
+            backup, keys = encryption.decrypt(content, words)
             yield io.BytesIO(backup), keys
         else:
             yield file, {}

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from windlass import WindlassError
-from windlass.cli.toolkit.documents import MAX_BYTES, read_limited
+from windlass.cli.toolkit.documents import MAX_BYTES, read_limited, read_limited_text
 
 KEY = re.compile(r"(?!\.\.|\.$)[-._a-zA-Z0-9]{1,253}")
 KEY_RULE = "a key consists of letters, digits, '-', '_' and '.'"
@@ -67,12 +67,8 @@ def _files(text: str) -> Iterator[Entry]:
 
 def _variables(path: str) -> Iterator[Entry]:
     """Read a file as kubectl does: quotes are part of a value, and a name alone takes the environment's value."""
-    try:
-        text = read_limited(path).decode("utf-8-sig")
-    except UnicodeDecodeError:
-        raise WindlassError(f"{path}: the file is not UTF-8") from None
-    for number, line in enumerate(text.split("\n"), 1):
-        assignment = line.removesuffix("\r").lstrip()
+    for number, line in enumerate(read_limited_text(path).split("\n"), 1):
+        assignment = line.lstrip()
         if assignment and not assignment.startswith("#"):
             key, equals, value = assignment.partition("=")
             yield f"{path}, line {number}", key, value.encode() if equals else os.environb.get(key.encode(), b"")

@@ -4,7 +4,10 @@ from pathlib import Path
 
 import click
 
-MAX_BYTES = 4096
+from windlass.config.text import read_text
+from windlass.errors import ConfigError
+
+MAX_CHARACTERS = 4096
 
 
 def read_secret_file(_ctx: click.Context, _param: click.Parameter, path: Path | None) -> str:
@@ -12,11 +15,9 @@ def read_secret_file(_ctx: click.Context, _param: click.Parameter, path: Path | 
     if path is None:
         return ""
     try:
-        with path.open("rb") as file:
-            content = file.read(MAX_BYTES + 1)
-    except OSError as error:
-        raise click.BadParameter(f"cannot read {path}: {error.strerror}") from error
-    words = content.split()
-    if len(words) != 1 or len(content) > MAX_BYTES or not content.isascii() or not words[0].decode().isprintable():
+        words = read_text(path, "cannot read").split()
+    except ConfigError as error:
+        raise click.BadParameter(str(error)) from error
+    if len(words) != 1 or len(words[0]) > MAX_CHARACTERS or not words[0].isascii() or not words[0].isprintable():
         raise click.BadParameter(f"{path} must contain the value and nothing else")
-    return words[0].decode()
+    return words[0]

@@ -10,6 +10,7 @@ from pathlib import Path
 import tomli_w
 
 from windlass.cli.local.recall import recall_plugins
+from windlass.config.text import EncodingError, decode_text
 from windlass.errors import BackupError
 from windlass.plugin.interfaces.restore import Restore
 from windlass.store.backup.files import CONFIG_FILE, INHERITED_FILE, OPTIONS_FILE
@@ -41,8 +42,8 @@ def plan_recovery(
 def _edited_configuration(restore: Restore, files: dict[str, bytes]) -> Iterator[None]:
     """Let the rules in the block edit the sections. A file that they leave alone keeps its comments."""
     try:
-        config = tomllib.loads(files.get(CONFIG_FILE, b"").decode("utf-8-sig"))
-    except ValueError as error:
+        config = tomllib.loads(decode_text(files.get(CONFIG_FILE, b"")))
+    except (ValueError, EncodingError) as error:
         raise BackupError(f"the backup's {CONFIG_FILE} is invalid: {error}. Give an earlier --snapshot") from error
     unedited = deepcopy(config)
     inherited = json.loads(files.get(INHERITED_FILE, b"{}"))

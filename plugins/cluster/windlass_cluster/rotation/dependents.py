@@ -15,6 +15,7 @@ from windlass.auth.service_accounts.keys import KEY_FILE
 from windlass.client import Client
 from windlass.client.kubeconfig import parse_kubeconfig
 from windlass.clock import parse_rfc3339
+from windlass.config.text import read_text
 from windlass.errors import ConfigError
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
 from windlass_auth.ingress import INGRESS_USER
@@ -130,7 +131,7 @@ def _people(inventory: Inventory) -> list[str]:
 def _has_old_certificate(path: Path, staging: Staging) -> bool:
     old = CertificateAuthority(staging.previous)
     with suppress(OSError, ValueError, ConfigError):  # a file that kubectl cannot use either
-        for entry in parse_kubeconfig(path.read_text(), path).get("users") or ():
+        for entry in parse_kubeconfig(read_text(path, "kubeconfig"), path).get("users") or ():
             data = (entry.get("user") or {}).get("client-certificate-data")
             if data and old.trusts(base64.b64decode(str(data))):
                 return True

@@ -5,6 +5,8 @@ from copy import deepcopy
 
 import tomli_w
 
+from windlass.config.text import EncodingError, decode_text
+
 REMOVED_SETTINGS = (
     ("hostagent", "verify_pull_credentials"),
     ("plugins", "config", "windlass-admission", "strict_validation"),
@@ -16,8 +18,8 @@ REMOVED_SETTINGS = (
 def without_removed_settings(content: bytes) -> bytes:
     """Return a configuration file without them. One that has none keeps its comments."""
     try:
-        original = tomllib.loads(content.decode("utf-8-sig"))
-    except ValueError:
+        original = tomllib.loads(decode_text(content))
+    except ValueError, EncodingError:
         return content  # loading the file reports the error, with its path
     config = deepcopy(original)
     for *tables, key in REMOVED_SETTINGS:

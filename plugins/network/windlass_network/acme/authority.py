@@ -18,6 +18,7 @@ from josepy.jwa import ES256
 from josepy.jwk import JWK, JWKEC
 
 from windlass.apimachinery.parsing.retry_after import parse_retry_after
+from windlass.documents import EncodingError, decode_text
 from windlass_network.acme.tls import TrustAdapter
 from windlass_network.ingress.challenges import ACME_ACCOUNT
 from windlass_network.ingress.model import Certificate
@@ -127,8 +128,8 @@ class Authority:
         if not self.eab_key_id:
             return None
         try:
-            hmac_key = Path(self.eab_hmac_key_file).read_text(encoding="ascii").strip()
-        except (OSError, ValueError) as error:
+            hmac_key = decode_text(Path(self.eab_hmac_key_file).read_bytes()).strip()
+        except (OSError, ValueError, EncodingError) as error:
             raise OrderError(f"eab_hmac_key_file cannot be read: {error}") from error
         if not HMAC_KEY.fullmatch(hmac_key):
             raise OrderError(f"eab_hmac_key_file {self.eab_hmac_key_file} must contain only the key, in base64url")

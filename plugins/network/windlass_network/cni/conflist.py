@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import NetworkDriverError
+from windlass.documents import EncodingError, decode_text
 from windlass.objects import int_value
 from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.network import NetworkPod
@@ -71,8 +72,8 @@ def read_text(setting: str) -> str:
     if not setting.startswith("/"):
         return setting
     try:
-        return Path(setting).read_text(encoding="utf-8-sig")
-    except (OSError, ValueError) as error:
+        return decode_text(Path(setting).read_bytes())
+    except (OSError, ValueError, EncodingError) as error:
         raise NetworkDriverError(f"CNI configuration {setting}: {getattr(error, 'strerror', error)}") from error
 
 

@@ -130,3 +130,22 @@ def test_spare_memory_is_that_of_the_tightest_limit(tmp_path, groups, limits, sp
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(str(text))
     assert spare_memory_bytes(tmp_path, tmp_path) == spare_mib * MIB
+
+
+@pytest.mark.usefixtures("derivations")
+@pytest.mark.parametrize(
+    ("saved", "used"),
+    [
+        ("Grüße\r\n".encode("utf-16"), "Grüße".encode()),
+        ("Grüße\r\n".encode("utf-8-sig"), "Grüße".encode()),
+        # Releases up to 0.6.0 used the bytes before the first line break.
+        ("Grüße\r\n".encode("utf-16"), "Grüße".encode("utf-16")),
+        ("Grüße\n".encode("cp1252"), "Grüße".encode("cp1252")),
+        (b"\x9c\0\xff\rrandom", b"\x9c\0\xff"),
+    ],
+)
+def test_a_backup_opens_with_the_passphrase_file_that_it_was_made_with(tmp_path, saved, used):
+    (tmp_path / "passphrase").write_bytes(saved)
+    (tmp_path / "backup").write_bytes(encrypt(b"plain", {}, used.decode(errors="surrogateescape")))
+    with files.open_backup(tmp_path / "backup", tmp_path / "passphrase") as (plain, _):
+        assert plain.read() == b"plain"

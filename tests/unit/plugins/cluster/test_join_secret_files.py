@@ -16,12 +16,13 @@ def join(tmp_path: Path, *options: str) -> tuple[int, str]:
     return result.exit_code, result.output
 
 
-def test_token_is_read_from_its_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_token_is_read_from_its_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, encoding: str) -> None:
     def with_endorsed_ca(joining: Joining) -> None:
         raise JoinError(f"got <{joining.token}>")
 
     monkeypatch.setattr(Joining, "with_endorsed_ca", with_endorsed_ca)
-    (tmp_path / "token").write_text(f"{TOKEN}\r\n")
+    (tmp_path / "token").write_text(f"{TOKEN}\r\n", encoding)
     assert f"got <{TOKEN}>" in join(tmp_path, "--token-file", str(tmp_path / "token"))[1]
 
 

@@ -9,6 +9,7 @@ from typing import Any, BinaryIO
 import click
 
 from windlass import WindlassError
+from windlass.documents import EncodingError, decode_text
 from windlass_backups.restic.locations import KNOWN_HOSTS, S3_VARIABLES, SSH_KEY
 
 MAX_FILE_BYTES = 256 * 1024
@@ -36,7 +37,8 @@ def credential_options(command: Callable[..., None]) -> Callable[..., None]:
     ) -> None:
         files = {SSH_KEY: ssh_key_file, KNOWN_HOSTS: known_hosts_file, "ca.crt": ca_file}
         credentials = {key: _read(file) for key, file in files.items() if file}
-        credentials["password"] = _read(password_file).strip()
+        # The keys of stored backups derive from these exact bytes, a byte order mark included.
+        credentials["password"] = _read(password_file, bytes.decode).strip()
         if url.startswith("s3:"):
             credentials |= {variable: os.environ[variable] for variable in S3_VARIABLES if os.environ.get(variable)}
         if url.startswith("sftp:") and not (ssh_key_file and known_hosts_file):
@@ -46,9 +48,9 @@ def credential_options(command: Callable[..., None]) -> Callable[..., None]:
     return run
 
 
-def _read(file: BinaryIO) -> str:
+def _read(file: BinaryIO, decode: Callable[[bytes], str] = decode_text) -> str:
     content = file.read(MAX_FILE_BYTES + 1)
-    with suppress(UnicodeDecodeError):
+    with suppress(UnicodeDecodeError, EncodingError):
         if content.strip() and len(content) <= MAX_FILE_BYTES:
-            return content.decode()
+            return decode(content)
     raise WindlassError(f"{file.name} must contain UTF-8 text, of at most {MAX_FILE_BYTES // 1024} KiB")

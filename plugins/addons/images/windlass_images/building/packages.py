@@ -17,7 +17,7 @@ from typing import Any, Self, TypeVar
 from windlass_images.building.errors import BuildError
 from windlass_images.building.interpreter import ENVIRONMENT
 from windlass_images.building.layers import Generated
-from windlass_images.building.sources import read_text
+from windlass_images.building.sources import read_bytes, read_text
 
 T = TypeVar("T")
 PYPROJECT = "pyproject.toml"
@@ -180,7 +180,7 @@ class Package:
         if not (self.directory / PYPROJECT).is_file():
             return self.directory
         for parent in self.directory.parents:
-            if "workspace" in read_text(parent / PYPROJECT):  # another project's file need not be valid
+            if b"workspace" in read_bytes(parent / PYPROJECT):  # another project's file need not be valid
                 root = Document.read(parent / PYPROJECT)
                 if self.directory in _listed(root, "members") and self.directory not in _listed(root, "exclude"):
                     return parent

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from windlass.documents import EncodingError, decode_text
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.building.ignoring import DockerRules, Parts
 from windlass_images.building.layers import Directory, Link, Member
@@ -22,10 +23,10 @@ CREDENTIALS = r"\.env(rc|[._~-].*)?|.*\.env|[._]netrc|\.pypirc|pip\.(conf|ini)|(
 KEYS = r"\.(ssh|aws|kube)|.*\.kubeconfig|id_(rsa|dsa|ecdsa|ed25519)(_sk)?"
 NEVER = re.compile(rf"{CREDENTIALS}|{KEYS}|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
 ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta")
-UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
-def _read_bytes(path: Path) -> bytes:
+def read_bytes(path: Path) -> bytes:
+    """Return a file, or b"" if there is none. Raises BuildError."""
     if not path.is_file():
         return b""
     if path.stat().st_size > MAX_TEXT_BYTES:
@@ -34,11 +35,14 @@ def _read_bytes(path: Path) -> bytes:
 
 
 def read_text(path: Path) -> str:
-    """Return a text file, or '' if there is none. PowerShell redirects output, such as `pip freeze`, as UTF-16."""
-    data = _read_bytes(path)
-    if data.startswith(UTF16_MARKS):
-        return data.decode("utf-16", errors="replace")
-    return data.decode("utf-8-sig", errors="surrogateescape")
+    """Return a text file, or '' if there is none. Raises BuildError."""
+    data = read_bytes(path)
+    if path.suffix == ".py":  # it may declare any encoding, and is only searched for ASCII
+        return data.decode("utf-8-sig", errors="surrogateescape")
+    try:
+        return decode_text(data)
+    except EncodingError as error:
+        raise BuildError(f"{path}: {error}") from None
 
 
 def select_files(
@@ -58,7 +62,7 @@ def select_files(
 def _check_gitignore(directory: Path, report: Report) -> None:
     """Report a `.gitignore` that git does not use."""
     path = directory / ".gitignore"
-    if path.is_symlink() or _read_bytes(path).startswith(UTF16_MARKS):
+    if path.is_symlink() or read_bytes(path).startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         report(f"warning: {path} has no effect, as in git; make it a regular file in UTF-8")
 
 

@@ -1,6 +1,5 @@
 """Reads trace files with the registered formats, and merges them into one Workload."""
 
-import codecs
 import gzip
 import io
 import math
@@ -10,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from windlass.documents import EncodingError, decode_text
 from windlass.errors import WindlassError
 from windlass.plugin.traces import TraceFormat, TraceNode, TraceTask, Workload
 from windlass_replay.traces.sizes import check_sizes
@@ -49,7 +49,10 @@ def load_workload(paths: Sequence[str | Path], formats: Mapping[str, TraceFormat
 
 
 def _read(path: str, formats: Mapping[str, TraceFormat]) -> Workload:
-    text = _decoded(_content(path))
+    try:
+        text = decode_text(_content(path))
+    except EncodingError as error:
+        raise WindlassError(f"{path}: {error}") from None
     if not text.strip():
         raise WindlassError(f"{path} is empty")
     if not formats:
@@ -77,7 +80,7 @@ def _read_to_limit(file: io.BufferedIOBase) -> bytearray:
     return content
 
 
-def _content(path: str) -> bytearray:
+def _content(path: str) -> bytes:
     try:
         with Path(path).open("rb") as file:
             content = _read_to_limit(file)
@@ -91,16 +94,7 @@ def _content(path: str) -> bytearray:
         raise WindlassError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB; replay a part of it")
     if content.startswith(ZIP_MAGIC):
         raise WindlassError(f"{path} is a ZIP archive or a workbook; unpack it, or save the sheet as CSV")
-    return content
-
-
-def _decoded(content: bytearray) -> str:
-    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    try:
-        text = content.decode("utf-16" if is_utf16 else "utf-8-sig")
-    except UnicodeDecodeError:
-        text = content.decode("cp1252", errors="replace")
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+    return bytes(content)
 
 
 def _divide_tasks(tasks: Sequence[TraceTask], nodes: Sequence[TraceNode]) -> list[TraceTask]:

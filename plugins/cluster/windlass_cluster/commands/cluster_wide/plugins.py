@@ -16,6 +16,7 @@ from windlass.cli.connection import Connection
 from windlass.cli.local import output
 from windlass.cli.options import FILE
 from windlass.cli.plugin_uses import find_unhandled_finalizers
+from windlass.config.text import read_text
 from windlass.errors import ApiError, BadRequestError, ConfigError, PluginError
 from windlass.plugin.reports.comparing import shortened
 from windlass_cluster.commands.cluster_wide.session import call, follow
@@ -180,10 +181,10 @@ def _read_sections(path: Path | None) -> dict[str, Any] | None:
     if path is None:
         return None
     try:
-        sections = tomllib.loads(path.read_text()).get("plugins", {}).get("config", {})
+        sections = tomllib.loads(read_text(path, "configuration file")).get("plugins", {}).get("config", {})
         tables = {name: section for name, section in sections.items() if isinstance(section, dict)}
         json.dumps(tables, allow_nan=False)  # rejects the TOML values that JSON lacks
-    except (OSError, ValueError, AttributeError) as error:
+    except (ValueError, AttributeError) as error:
         raise ConfigError(f"{path}: cannot read [plugins.config]: {error}") from None
     except TypeError:
         raise ConfigError(f"{path}: the cluster cannot store a date or a time; write it as a string") from None

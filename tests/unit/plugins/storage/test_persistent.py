@@ -54,6 +54,14 @@ async def test_an_empty_reservation_file_blocks_nothing(local, tmp_path, name):
     assert capacity_of(await make(local, "a", 100 * KB)) == 100 * KB
 
 
+async def test_a_directory_that_has_lost_its_reservation_keeps_its_files(local, tmp_path):
+    await make(local, "a", KB)
+    (tmp_path / "a/file").write_text("kept")
+    (tmp_path / ".promises/a").unlink()
+    await make(local, "a", KB)
+    assert (tmp_path / "a/file").read_text() == "kept"
+
+
 async def test_expansion_is_accounted(local):
     volume = await make(local, "a", 500 * KB)
     assert await local.expand_volume(volume, 900 * KB) == 900 * KB

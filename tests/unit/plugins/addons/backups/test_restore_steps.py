@@ -112,6 +112,7 @@ async def test_a_restore_does_not_share_remote_volumes_with_a_running_original(
     data_dir = DataDir(tmp_path / "new")
     choice = Choice(SNAPSHOT, Writer("uid").successor(standby), [], [])
     prepared = prepare(content, repository, choice, Target(data_dir.root), NOW)
+    assert {writer.address for writer in prepared.writers} <= {"127.0.0.1"}
     restore = partial(asyncio.to_thread, restore_cluster._restore_store, repository, prepared, standby, data_dir)
     async with agent:
         with pytest.raises(BackupError, match="still runs on old,") if is_rejected else nullcontext():

@@ -12,11 +12,6 @@ validation:
   unrecognized_links: warn
   anchors: warn
 
-# Links to pages that have moved, for alerts and scripts that name these paths.
-exclude_docs: |
-  /backup.md
-  /troubleshooting.md
-
 nav:
   - index.md
   - Start:

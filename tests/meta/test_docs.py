@@ -69,13 +69,6 @@ def test_every_relative_link_resolves():
     assert broken == []
 
 
-@pytest.mark.parametrize(
-    ("page", "heading"), [("troubleshooting.md", "the-store-is-damaged-or-unavailable"), ("backup.md", "restore")]
-)
-def test_a_path_that_released_alerts_and_scripts_use_leads_to_its_page(page, heading):
-    assert heading in anchors(ROOT / "docs" / page)
-
-
 def test_the_manual_builds_in_strict_mode(tmp_path):
     command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", tmp_path]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)

@@ -96,7 +96,6 @@ nav:
       - reference/plugin_hooks.md
       - reference/plugin_types.md
       - reference/backups.md
-      - reference/earlier_releases.md
       - reference/compatibility.md
       - reference/benchmarks.md
       - reference/architecture.md

@@ -1,4 +1,6 @@
-"""The changelog starts with the current version, and links the upgrade steps of each breaking release."""
+"""The changelog starts with the current version, and has the upgrade steps of each breaking release."""
+
+import re
 
 from tests.support.repository import ROOT
 from windlass.version import __version__
@@ -12,8 +14,8 @@ def test_the_current_version_comes_first():
     assert next(iter(RELEASES)) == __version__
 
 
-def test_a_release_with_breaking_changes_links_its_upgrade_steps():
+def test_a_release_with_breaking_changes_has_its_upgrade_steps():
     breaking = [release for release, text in RELEASES.items() if any(heading in text for heading in BREAKING)]
     assert breaking
     for release in breaking:
-        assert ".md#after-an-upgrade-from-" in RELEASES[release], release
+        assert re.search("(?i)after.an.upgrade.from", RELEASES[release]), release

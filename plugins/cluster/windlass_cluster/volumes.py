@@ -5,9 +5,7 @@ from collections import defaultdict
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
-from windlass.errors import ConfigError
 from windlass.plugin.hostfs.files import read_or_empty
-from windlass_storage.remote.rclone.mount_caches import describe_caches
 
 CLAIM_NAMES = "agent/*/claim-names/[!.]*"
 """The agents' records: each has the name of a volume, and contains NAMESPACE/NAME of its claim."""
@@ -78,11 +76,3 @@ def purge_command(data_dir: DataDir) -> str:
     volumes = describe_volumes(data_dir)
     loss = f" (which deletes the data of {', '.join(volumes)})" if volumes else ""
     return f"`windlass down --purge`{loss}"
-
-
-def reject_mount_caches(data_dir: DataDir) -> None:
-    """Raise ConfigError if a node has a remote volume's cache that this release cannot upload."""
-    for state_dir in sorted(data_dir.agent("").glob("*/volumes/windlass-remote")):
-        problem = describe_caches(state_dir)
-        if problem:
-            raise ConfigError(f"nothing was changed: {problem}")

@@ -68,6 +68,7 @@ from windlass_cluster.joining.node_address import with_node_address
 from windlass_cluster.joining.resuming import WAIT_SECONDS, Resumption, has_lost_address
 from windlass_cluster.joining.waiting import keep_trying
 from windlass_cluster.lifecycle.members import run_joined
+from windlass_cluster.lifecycle.mount_caches import reject_mount_caches
 from windlass_cluster.lifecycle.sequence import end_node_processes, sync_ingress
 from windlass_cluster.lifecycle.zookeeper import check_member
 from windlass_cluster.planning.drivers import Drivers
@@ -76,7 +77,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store
 from windlass_cluster.version_skew import require_recent
-from windlass_cluster.volumes import purge_command, reject_mount_caches
+from windlass_cluster.volumes import purge_command
 from windlass_cluster.zookeeper.membership import enroll
 
 CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods"})

@@ -33,6 +33,7 @@ from windlass_cluster.commands.up import plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.growth.lock import restarting, unchanged
 from windlass_cluster.lifecycle.members import members
+from windlass_cluster.lifecycle.mount_caches import reject_mount_caches
 from windlass_cluster.lifecycle.rolling_restart import RestartError, restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.planning.drivers import Drivers
@@ -40,7 +41,6 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.machine.by_hand import prepare_machine, runs_other_python
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
 from windlass_cluster.version_skew import check_takeover
-from windlass_cluster.volumes import reject_mount_caches
 
 CHANGEABLE = CHANGEABLE_BY_RESTART | {"max_pods"}
 """The options whose change a restart can apply."""

@@ -62,6 +62,7 @@ from windlass_cluster.joining.resuming import WAIT_SECONDS, Resumption
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import DEFAULT_PORTS, check_ingress
 from windlass_cluster.lifecycle.members import members, run_joined
+from windlass_cluster.lifecycle.mount_caches import reject_mount_caches
 from windlass_cluster.lifecycle.sequence import (
     release_node_address,
     start_cluster,
@@ -77,7 +78,6 @@ from windlass_cluster.planning.ranges import plan_addresses
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store, is_member_unusable
-from windlass_cluster.volumes import reject_mount_caches
 
 CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods", "single_process"})
 """The options that may change after `down --keep-pods`."""

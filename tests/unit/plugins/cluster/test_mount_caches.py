@@ -8,8 +8,8 @@ import pytest
 from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.config.cluster_plugins import FILE_VARIABLE
+from windlass_cluster.lifecycle.mount_caches import reject_mount_caches
 from windlass_cluster.rollouts.machine import inspection
-from windlass_cluster.volumes import reject_mount_caches
 from windlass_storage.remote.rclone.mounts import RcloneService
 from windlass_storage.remote.service import Staging
 from windlass_storage.remote.share import Share

@@ -23,8 +23,8 @@ from windlass.errors import ConfigError, WindlassError
 from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.mistakes import name_mistakes
+from windlass_cluster.lifecycle.mount_caches import reject_mount_caches
 from windlass_cluster.rollouts.upgrade.defaults.conflicts import find_conflicts
-from windlass_cluster.volumes import reject_mount_caches
 
 
 def main(result: str, config: str = "") -> None:

@@ -64,7 +64,7 @@ def test_no_stage_is_skipped_and_a_node_that_is_off_is_not_awaited(stage, method
 
 
 @pytest.mark.parametrize(
-    ("report", "problem"), [({"problem": "no tunnel"}, "no tunnel"), (None, "needs Windlass 0.4.0")]
+    ("report", "problem"), [({"problem": "no tunnel"}, "no tunnel"), (None, "does not respond; it must run as root")]
 )
 def test_a_node_without_tunnels_keeps_the_network_plain(report, problem):
     api = Api(a={}, b=report)

@@ -23,19 +23,23 @@ def jittered(seconds: float) -> float:
 
 
 class Backoff:
-    """A delay that doubles with each use, up to a limit. `attempts` counts the uses since the last reset."""
+    """A delay that grows by `factor` with each use, up to a limit. `attempts` counts the uses since the last reset."""
 
-    def __init__(self, first_seconds: float, max_seconds: float = math.inf) -> None:
+    def __init__(self, first_seconds: float, max_seconds: float = math.inf, *, factor: float = 2.0) -> None:
         self._first_seconds = first_seconds
         self._max_seconds = max_seconds
+        self._factor = factor
+        self._seconds = first_seconds
         self.attempts = 0
 
     def next_seconds(self) -> float:
         """Return the delay before the next attempt."""
-        seconds = doubled(self._first_seconds, times=self.attempts, max_seconds=self._max_seconds)
+        seconds = min(self._seconds, self._max_seconds)
+        self._seconds = seconds * self._factor
         self.attempts += 1
         return seconds
 
     def reset(self) -> None:
         """Start again at the first delay, after a success."""
+        self._seconds = self._first_seconds
         self.attempts = 0

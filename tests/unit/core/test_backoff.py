@@ -8,6 +8,11 @@ def test_delays_double_up_to_a_limit_until_a_reset():
     assert backoff.next_seconds() == 1
 
 
+def test_a_poll_can_slow_down_more_gently():
+    backoff = Backoff(4, 10, factor=1.5)
+    assert [backoff.next_seconds() for _ in range(4)] == [4, 6, 9, 10]
+
+
 def test_many_failures_do_not_overflow():
     assert doubled(0.005, times=100_000, max_seconds=60) == 60
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from windlass import RuntimeDriverError
+from windlass.backoff import Backoff
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, SandboxStatus
 from windlass_runtime.cri import messages, processes, translate
 from windlass_runtime.cri.client import CallTimeoutError, CriClient
@@ -145,13 +146,12 @@ class Inventory:
 
         async def watch() -> None:
             await processes.wait_exit(pid, key)
-            pause = FIRST_POLL_SECONDS
+            pauses = Backoff(FIRST_POLL_SECONDS, MAX_POLL_SECONDS, factor=POLL_FACTOR)
             while True:
-                await asyncio.sleep(pause)
+                await asyncio.sleep(pauses.next_seconds())
                 with suppress(RuntimeDriverError):  # the runtime may be restarting
                     if not await is_running():
                         break
-                pause = min(pause * POLL_FACTOR, MAX_POLL_SECONDS)
             del self._watchers[key]
             self.events.emit("stopped", sandbox_id, container_id)
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from windlass import Obj, WindlassError
 from windlass.aio import first
 from windlass.apis.resources import PODS
+from windlass.backoff import Backoff
 from windlass.client import Client
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import RolloutError, wait_until_ready
@@ -53,13 +54,12 @@ async def poll(
     target: Target, names: Collection[str], is_done: Callable[[list[Service]], bool], *, slowly: bool = False
 ) -> list[Service]:
     """Return the services once they meet a condition. The longer that takes, the less often it lists them."""
-    pause = SLOW_POLL_SECONDS if slowly else POLL_SECONDS
+    pauses = Backoff(SLOW_POLL_SECONDS if slowly else POLL_SECONDS, SLOW_POLL_SECONDS, factor=1.25)
     while True:
         services = await asyncio.to_thread(target.services, names, (*WORKLOADS.values(), PODS))
         if is_done(services):
             return services
-        await asyncio.sleep(pause)
-        pause = min(pause * 1.25, SLOW_POLL_SECONDS)
+        await asyncio.sleep(pauses.next_seconds())
 
 
 async def until_started(client: Client, target: Target, names: Collection[str]) -> list[Service]:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from windlass.backoff import Backoff
 from windlass.plugin.hostfs.cgroup_files import CGROUPS
 from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
@@ -36,12 +37,11 @@ FILE_SYSTEM = (sys.executable, "-I", "-S", "-c", _START, str(Path(__file__).pare
 def wait_until(is_done: Callable[[], object], seconds: float) -> bool:
     """Poll a condition, and return whether it was met in time."""
     deadline = time.monotonic() + seconds
-    pause = 0.01
+    pauses = Backoff(0.01, 1.0, factor=1.5)
     while not is_done():
         if time.monotonic() > deadline:
             return False
-        time.sleep(pause)
-        pause = min(pause * 1.5, 1.0)
+        time.sleep(pauses.next_seconds())
     return True
 
 

@@ -87,15 +87,13 @@ class Machine:
         assert done.returncode == exit_code, done.stdout
         return done.stdout
 
-    def get(self, kind):
-        return json.loads(self(f"windlass get {kind} -o json 2>/dev/null"))["items"]
-
     def pods(self):
-        return identities({pod["metadata"]["name"]: pod for pod in self.get("pods")})
+        pod = json.loads(self("windlass get pod sleeper -o json 2>/dev/null"))
+        return identities({"sleeper": pod})
 
     def wait_for(self, version):
-        wait_until(lambda: self.get("nodes")[0]["status"]["nodeInfo"]["kubeletVersion"].endswith(version))
-        self("windlass wait --for=condition=Ready pod/sleeper --timeout=120s")
+        wait_until(lambda: f"+windlass.{version}" in self("windlass get nodes"))
+        wait_until(lambda: "1/1" in self("windlass get pod sleeper"))
 
     def check_sole_owner(self, name):
         """One distribution has Windlass's files, which are all there, and the command. No other file is left."""

@@ -11,7 +11,11 @@ import pytest
 
 from tests.support.environments import empty_environment, write_wheel
 from windlass_cluster.processes.rollout_helper import HELPER_COMMAND
+from windlass_cluster.resolving.resolution import Resolution
+from windlass_cluster.resolving.wheels import Wheel
+from windlass_cluster.rollouts.machine.wheels import unpack_wheel
 from windlass_cluster.rollouts.upgrade import installation as module
+from windlass_cluster.rollouts.upgrade.former_name import add_replacement, remove_replacement
 from windlass_cluster.rollouts.upgrade.installation import Installation, find_problem
 
 PREVIOUS = HELPER_COMMAND[1:3]
@@ -168,3 +172,26 @@ def test_installations_that_cannot_be_managed_are_explained(installation, monkey
     assert "read-only" in find_problem(installation, run_dir)
     monkeypatch.setattr(sys, "prefix", sys.base_prefix)
     assert "the system's Python" in find_problem(installation, run_dir)
+
+
+def test_a_release_replaces_the_distribution_of_the_former_name(tmp_path):
+    site = empty_environment(tmp_path / "venv")
+    installation = Installation(tmp_path / "venv", site)
+    unpack(site, "windlass", "0.6.0", "app/__init__.py", "app/removed.py")
+    with (site / "windlass-0.6.0.dist-info/RECORD").open("a") as record:
+        record.write("../../../bin/windlass,,\n")
+    release = Resolution([Wheel.read(write_wheel(tmp_path, "windlass_orchestrator", "9", {"app/__init__.py": ""}))])
+    add_replacement(release, {"distributions": {"windlass": "0.6.0"}}, tmp_path)
+    with installation.staging("new") as directory:
+        for wheel in release.wheels:
+            unpack_wheel(wheel.path, directory)
+    installation.confirm("new")
+    remove_replacement(installation)
+    assert (site / "windlass-0.6.0.dist-info").exists()  # for the way back
+
+    installation.settle()
+    remove_replacement(installation)
+    (info,) = site.glob("*.dist-info")
+    assert info.name == "windlass_orchestrator-9.dist-info"
+    assert "\n../../../bin/windlass,,\n" in (info / "RECORD").read_text()
+    assert [path.name for path in (site / "app").iterdir()] == ["__init__.py"]

@@ -27,7 +27,7 @@ from windlass_cluster.lifecycle.workers import purge_workers
 from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.rollout_helper import stop_helper
+from windlass_cluster.processes.rollout_helper import helper_paused
 from windlass_cluster.volumes import describe_abandoned, describe_retained, describe_volumes
 from windlass_cluster.zookeeper.member_dir import MemberDir
 
@@ -97,7 +97,8 @@ def down(  # noqa: PLR0913 - one per option
     if keep_pods:
         _stop_all_but_pods(cluster, data_dir, processes, keep_store=keep_store)
         return
-    _stop_all(cluster, data_dir, processes, math.inf if grace is None else grace, force=force)
+    with helper_paused(data_dir, processes):
+        _stop_all(cluster, data_dir, processes, math.inf if grace is None else grace, force=force)
     if cluster is None:
         click.echo("Nothing runs here" + (f", and nothing was removed from {data_dir.root}" if purge else ""))
     elif purge:
@@ -181,7 +182,6 @@ def _stop_all(
 ) -> None:
     """Stop the processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
     started = was_started(data_dir, processes)
-    stop_helper(processes)
     with ExitStack() as halted:
         if cluster is not None and cluster.has_agents and started and grace:
             limit = "" if math.isinf(grace) else f", for up to {grace:g} s (--grace)"
@@ -201,7 +201,6 @@ def _stop_all(
                 for member in members(cluster, data_dir):
                     stop_agent(member, processes)
     finally:
-        stop_helper(processes)  # the manager or an agent may have started it again
         stop_apiserver(data_dir, processes)
         stop_member(processes)
     if problems and not force:

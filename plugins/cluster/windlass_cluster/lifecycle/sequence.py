@@ -42,7 +42,7 @@ from windlass_cluster.lifecycle.single_process import start_single_process
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.lifecycle.zookeeper import roll_back_member, start_member, stop_member
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.rollout_helper import stop_helper
+from windlass_cluster.processes.rollout_helper import helper_paused, stop_helper
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import admit
 
@@ -189,12 +189,11 @@ def stop_keeping_pods(
 ) -> None:
     """Stop Windlass's own processes. Containers, the ingress, DNS, networks, hosts and runtimes' daemons stay."""
     data_dir.pods_kept.touch(0o600)
-    stop_helper(processes)
-    processes.stop("manager", GRACE_SECONDS)  # first, so that it does not react to the agents' absence
-    for member in members(cluster, data_dir):
-        stop_controller(member, processes)
-        stop_agent(member, processes)
-    stop_helper(processes)  # the manager or an agent may have started it again
+    with helper_paused(data_dir, processes):
+        processes.stop("manager", GRACE_SECONDS)  # first, so that it does not react to the agents' absence
+        for member in members(cluster, data_dir):
+            stop_controller(member, processes)
+            stop_agent(member, processes)
     stop_apiserver(data_dir, processes)
     if not keep_member:
         stop_member(processes)

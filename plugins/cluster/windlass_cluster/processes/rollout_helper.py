@@ -1,5 +1,10 @@
 """The process that carries out a machine's part of a rollout. The supervisor restarts it until it has finished."""
 
+import fcntl
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
 from windlass.cli.local.datadir import DataDir
 from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE
 from windlass.config.interpreter import OWN_PYTHON
@@ -24,3 +29,19 @@ def stop_helper(processes: ProcessTable) -> None:
     """Stop the helper, which would start stopped processes again. Its journal lets it continue later."""
     if processes.get(HELPER):
         processes.stop(HELPER, GRACE_SECONDS)
+
+
+@contextmanager
+def helper_paused(data_dir: DataDir, processes: ProcessTable) -> Iterator[None]:
+    """Stop the helper, and hold its lock. The manager or an agent may start another, which then does nothing."""
+    stop_helper(processes)
+    with ExitStack() as held:
+        # Without the folder, the helper has no work. A command that has the lock keeps it waiting too.
+        with suppress(FileNotFoundError, BlockingIOError):
+            descriptor = os.open(data_dir.cluster_plugins.parent, os.O_RDONLY)
+            held.callback(os.close, descriptor)
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        try:
+            yield
+        finally:
+            stop_helper(processes)

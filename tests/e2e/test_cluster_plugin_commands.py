@@ -67,7 +67,7 @@ def test_plugin_is_installed_shown_restored_and_uninstalled(machine, laptop, tmp
     (section := tmp_path / "pools.toml").write_text('[plugins.config.pools]\npassword = "hunter2"')
     (pool := tmp_path / "pool.yaml").write_text("{apiVersion: example.org/v1, kind: Pool, metadata: {name: a}}")
     write_wheel(tmp_path, "library", "1")
-    write_wheel(tmp_path, "pools", "1", "library", "windlass", plugin=POOLS)
+    write_wheel(tmp_path, "pools", "1", "library", "windlass-orchestrator", plugin=POOLS)
     broken = write_wheel(tmp_path, "broken", "1", "library", plugin="raise RuntimeError('no licence')")
     machine(f"up --runtime hollow --network none --node-name one --port {free_port()} --config {config}")
 

@@ -30,4 +30,4 @@ def test_uv_installs_the_command(tmp_path):
     }
     shell = Shell(environment, tmp_path, replacements, varying=(r"\d+\.\d+\.\d+\S*(?: \(commit \w+\))?",))
     shell.follow_example("start/installation.md")
-    assert (tmp_path / "bin/windlass").resolve() == tmp_path / "tools/windlass/bin/windlass"
+    assert (tmp_path / "bin/windlass").resolve() == tmp_path / "tools/windlass-orchestrator/bin/windlass"

@@ -68,7 +68,7 @@ class _Finalized:
     """The objects that have one finalizer, by resource."""
 
     keys: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
-    is_from_manager: bool = False
+    is_from_clients: bool = True
 
     def __str__(self) -> str:
         return " and ".join(f"{resource} {shortened(keys)}" for resource, keys in self.keys.items())
@@ -116,12 +116,12 @@ async def find_unhandled_finalizers(client: Client) -> list[str]:
 
 
 async def _find_finalizers(client: Client, removed: Provided, kept: Provided) -> list[str]:
-    """Only an Operator's finalizer names its owner. Another is the plugin's if no other plugin can have added it."""
-    is_only_writer = removed.names(*CONTROLLERS) and not kept.names(*CONTROLLERS)
+    """Only an Operator's finalizer names its owner. Another is the plugin's if nothing else can have added it."""
     found = []
     for finalizer, objects in (await _read_finalizers(client)).items():
         is_known = f".{finalizer.partition('/')[0]}".endswith(BUILT_IN_DOMAINS)
-        if finalizer in removed.operator_finalizers or (not is_known and is_only_writer and objects.is_from_manager):
+        has_other_source = is_known or objects.is_from_clients or kept.names(*WRITERS)
+        if finalizer in removed.operator_finalizers or not has_other_source:
             found.append(
                 f"its finalizer {finalizer} would block the deletion of {objects} "
                 f"(delete them while the plugin runs, or afterwards {REMOVE_FINALIZER})"
@@ -143,7 +143,7 @@ async def _read_finalizers(client: Client) -> dict[str, _Finalized]:
             async for obj in _objects(client, served.resource, metadata_only=True):
                 for finalizer in obj["metadata"].get("finalizers") or ():
                     found[finalizer].keys[served.resource.qualified].append(key_of(obj))
-                    found[finalizer].is_from_manager |= _is_from_manager(obj, finalizer)
+                    found[finalizer].is_from_clients &= _is_from_client(obj, finalizer)
         except ApiError:
             unread.append(served.resource.qualified)
     if unread:
@@ -151,8 +151,9 @@ async def _read_finalizers(client: Client) -> dict[str, _Finalized]:
     return found
 
 
-def _is_from_manager(obj: Obj, finalizer: str) -> bool:
-    entries = (entry for entry in obj["metadata"].get("managedFields") or () if entry.get("manager") == MANAGER)
+def _is_from_client(obj: Obj, finalizer: str) -> bool:
+    """Return whether a program other than the manager has added a finalizer. Admission's changes have no owner."""
+    entries = (entry for entry in obj["metadata"].get("managedFields") or () if entry.get("manager") != MANAGER)
     owned = (entry.get("fieldsV1", {}).get("f:metadata", {}).get("f:finalizers", {}) for entry in entries)
     return any(f'v:"{finalizer}"' in finalizers for finalizers in owned)
 

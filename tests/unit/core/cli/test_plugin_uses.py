@@ -131,7 +131,10 @@ def test_another_finalizer_is_the_plugins_if_no_other_can_have_added_it(windlass
     )
     cluster.run(lambda client: client.apply(CONFIGMAPS, added, field_manager=plugin_uses.MANAGER))
     cluster.apply(core("ConfigMap", "theirs", {"finalizers": ["example.org/theirs", FINALIZER]}))
-    (obstacle,) = uses(cluster, "controllers/mine")
+    cluster.run(lambda client: client.create(CONFIGMAPS, core("ConfigMap", "untracked", {"namespace": "default"})))
+    cluster.patch("configmaps", "untracked", {"metadata": {"finalizers": ["example.org/untracked"]}})
+    obstacle, untracked = uses(cluster, "controllers/mine")
+    assert "default/untracked" in untracked
     assert obstacle.startswith("its finalizer example.org/added would block the deletion of configmaps default/added")
     (warning,) = capsys.readouterr().err.splitlines()
     assert "example.org/theirs, configmaps default/theirs" in warning

@@ -56,6 +56,7 @@ M_ARENA_MAX = -8
 M_MMAP_THRESHOLD = -3
 LARGE_BLOCK_BYTES = 64 * 1024
 """Includes the pieces of large responses, and the 256 KiB that uvloop allocates for each TLS connection."""
+_USUAL = gc.get_threshold()
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""
@@ -188,15 +189,16 @@ def importing_for_life() -> Iterator[None]:
         gc.freeze()
 
 
-@contextmanager
-def collecting_for_command() -> Iterator[None]:
-    """Use the threshold `YOUNG` in a block. A short command then exits before its first collection."""
-    young, *older = gc.get_threshold()
-    gc.set_threshold(young and max(young, YOUNG), *older)  # 0 is off
-    try:
-        yield
-    finally:
-        gc.set_threshold(young, *older)
+def collect_for_command() -> None:
+    """Replace Python's threshold with `YOUNG`. A short command then exits before its first collection."""
+    if gc.get_threshold() == _USUAL and _USUAL[0]:  # 0 is off
+        gc.set_threshold(YOUNG)
+
+
+def collect_as_usual() -> None:
+    """Undo `collect_for_command`, unless something else has tuned the collector since."""
+    if gc.get_threshold() == (YOUNG, *_USUAL[1:]):
+        gc.set_threshold(*_USUAL)
 
 
 @contextmanager

@@ -1,5 +1,10 @@
 """The `windlass` command: one file per group, plus the commands that plugins register."""
 
+# ruff: noqa: E402 - collections during these imports would take 3% of a short command's time
+from windlass.gc_tuning import collect_as_usual, collect_for_command, seldom_collecting
+
+collect_for_command()
+
 import atexit
 import errno
 import gc
@@ -19,7 +24,6 @@ from windlass.cli.own_commands import FALLBACK_COMMANDS, OWN_COMMANDS, Command, 
 from windlass.cli.short_writes import complete_short_writes
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
 from windlass.errors import ConfigError, WindlassError
-from windlass.gc_tuning import collecting_for_command, seldom_collecting
 from windlass.plugin.loading.entry_points import check_sole_owner
 from windlass.plugin.loading.reserved import is_reserved
 from windlass.plugin.registration import CommandRegistration
@@ -137,6 +141,7 @@ class WindlassGroup(click.Group):
         Its arguments may name its plugin's directory, or name a configuration that disables it.
         """
         if overriding := self._overriding(ctx, args[0]):
+            collect_as_usual()
             ctx.with_resource(unfiltered_output())
             _protect(ctx, overriding, args[1:])
             return args[0], resolve(overriding), args[1:]
@@ -153,13 +158,13 @@ class WindlassGroup(click.Group):
         return name, command, rest
 
     def _prepare(self, ctx: click.Context, name: str) -> None:
-        """Reject an unknown command. Tune the collector for a client, but not for what may become a server."""
+        """Reject an unknown command. Keep the collector tuned for a client, but not for what may become a server."""
         with seldom_collecting():
             found = self._find(ctx, name)
         if not found:
             ctx.fail(overview.unknown_command(name, self._visible(ctx)))
-        if isinstance(found, CommandRegistration) and found.group == "applications":
-            ctx.with_resource(collecting_for_command())
+        if not isinstance(found, CommandRegistration) or found.group != "applications":
+            collect_as_usual()
 
     def _own(self, ctx: click.Context, name: str) -> Command | None:
         """Return core's command of this name, unless it is a fallback for a built-in plugin that is installed."""

@@ -170,3 +170,13 @@ print(resident_pages() - before)
 
 def test_memory_that_another_thread_freed_is_returned_to_the_kernel():
     assert int(subprocess.check_output([sys.executable, "-c", FREED_BY_A_THREAD])) < 256
+
+
+@pytest.mark.parametrize(("command", "is_tuned"), [("get", True), ("apiserver", False), ("up", False)])
+def test_only_a_client_keeps_the_threshold_of_commands(command, is_tuned):
+    program = (
+        "import atexit, gc; usual = gc.get_threshold(); atexit.register(lambda: print(gc.get_threshold() != usual))\n"
+        "from windlass.cli.main import main; main()"
+    )
+    done = subprocess.run([sys.executable, "-c", program, command, "--help"], capture_output=True, check=True)
+    assert done.stdout.split()[-1].decode() == str(is_tuned)

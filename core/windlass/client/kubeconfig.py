@@ -279,13 +279,23 @@ def parse_kubeconfig(text: str, file: Path, *, to_rewrite: bool = False) -> Obj:
 
 
 def _load_identity(context: ssl.SSLContext, pem: bytes) -> None:
-    # The ssl module reads a key only from a file, so prefer one that never reaches a disk.
-    with suppress(AttributeError, OSError), os.fdopen(os.memfd_create("identity"), "wb", buffering=0) as memory:
-        memory.write(pem)
-        return context.load_cert_chain(f"/proc/self/fd/{memory.fileno()}")
-    import tempfile  # noqa: PLC0415 - not needed on Linux
+    # The ssl module reads a key only from a file, so prefer one that never reaches a disk. It opens the file twice.
+    with suppress(OSError), _piped(pem) as certificate, _piped(pem) as key:
+        return context.load_cert_chain(certificate, key)
+    import tempfile  # noqa: PLC0415 - only without /dev/fd, or for more than a pipe holds
 
     directory = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None  # noqa: S108 - a private temporary file in it
     with tempfile.NamedTemporaryFile(buffering=0, dir=directory) as file:
         file.write(pem)
         return context.load_cert_chain(file.name)
+
+
+@contextmanager
+def _piped(data: bytes) -> Iterator[str]:
+    """Yield a path from which the data can be read once. Raises OSError."""
+    reading, writing = os.pipe()
+    with os.fdopen(reading, "rb"):
+        with os.fdopen(writing, "wb") as pipe:
+            os.set_blocking(writing, False)
+            pipe.write(data)
+        yield f"/dev/fd/{reading}"

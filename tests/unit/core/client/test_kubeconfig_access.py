@@ -124,6 +124,12 @@ async def test_an_odd_layout_is_read_as_by_kubectl(site, layout):
     assert await seen_through(path, request) == {"token": "static"}
 
 
+async def test_a_certificate_file_may_be_larger_than_a_pipe(site):
+    (site.directory / "long.crt").write_text("# a comment\n" * 2**17 + (site.directory / "al.crt").read_text())
+    path = site.kubeconfig({}, {"client-certificate": "long.crt", "client-key": "al.key"})
+    assert await seen_through(path, request) == {"certificate": "al"}
+
+
 async def test_a_server_keeps_its_path(site):
     path = site.kubeconfig({"server": "https://a//k8s/é%20/?b#c"}, TOKEN)
     assert Kubeconfig([path]).server == "https://a/k8s/%C3%A9%20"

@@ -154,7 +154,7 @@ def _delete_named(
                 return
             raise
         if "warning" in response.headers:
-            from windlass.apimachinery.apply.batches import warnings_in  # noqa: PLC0415 - it imports PyYAML
+            from windlass.apimachinery.apply.batches import warnings_in  # noqa: PLC0415 - few responses have one
 
             for warning in warnings_in(response.headers):
                 click.echo(f"warning: {warning}", err=True)

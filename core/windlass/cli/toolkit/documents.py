@@ -39,7 +39,7 @@ def read_limited_text(path: str) -> str:
 
 def to_json(obj: Obj) -> str:
     """Return a JSON document with sorted keys."""
-    from windlass.apimachinery.parsing.yamlwrite import escape_controls  # noqa: PLC0415 - imports PyYAML
+    from windlass.apimachinery.parsing.yamlwrite import escape_controls  # noqa: PLC0415 - tables need none
 
     return escape_controls(json.dumps(obj, indent=4, sort_keys=True, ensure_ascii=False)) + "\n"
 

@@ -16,6 +16,7 @@ from typing import Any
 
 import orjson
 
+from windlass.apimachinery.parsing.yamlparse import parse_yaml
 from windlass.apimachinery.types import Obj
 from windlass.config import is_string_list
 from windlass.errors import ApiError, ConfigError, UnauthorizedError
@@ -101,8 +102,6 @@ class ExecPlugin:
 
     def _parse(self, output: bytes) -> Credential:
         """Read an ExecCredential. No error repeats the output, which may have a secret."""
-        from windlass.apimachinery.parsing.yamlparse import parse_yaml  # noqa: PLC0415 - imports PyYAML
-
         try:
             response: Any = parse_yaml(output).value
             version = response["apiVersion"]

@@ -11,7 +11,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from wsproto import Connection, ConnectionType, events
+from wsproto import events
+from wsproto.connection import Connection, ConnectionType
 from wsproto.frame_protocol import CloseReason, Opcode
 from wsproto.utilities import LocalProtocolError
 

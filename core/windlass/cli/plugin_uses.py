@@ -74,8 +74,15 @@ class _Finalized:
         return " and ".join(f"{resource} {shortened(keys)}" for resource, keys in self.keys.items())
 
 
-def entries_of(reports: Iterable[Obj]) -> list[Obj]:
-    """Return the plugins in PluginReports, once for each process."""
+def split_entries(reports: Iterable[Obj], names: Collection[str]) -> tuple[list[Obj], list[Obj]]:
+    """Return the entries of these third-party plugins in PluginReports, and those of the other third parties."""
+    entries = [entry for entry in _entries_of(reports) if entry.get("distribution")]
+    named = [entry for entry in entries if entry["name"] in names]
+    others = [entry for entry in entries if entry["name"] not in names]
+    return named, others
+
+
+def _entries_of(reports: Iterable[Obj]) -> list[Obj]:
     return [entry for report in reports for entry in report["spec"].get("plugins") or ()]
 
 
@@ -106,7 +113,7 @@ async def find_unhandled_finalizers(client: Client) -> list[str]:
     reports = await read_reports(client)
     if not any(report["spec"]["process"] == "manager" for report in reports):
         return []  # it is starting
-    handled = Provided.of(entries_of(reports)).operator_finalizers
+    handled = Provided.of(_entries_of(reports)).operator_finalizers
     return [
         f"no plugin handles the finalizer {finalizer}, which blocks the deletion of {objects}; "
         f"install its plugin again, or {REMOVE_FINALIZER}"

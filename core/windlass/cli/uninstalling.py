@@ -16,7 +16,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.recall import recorded_options
 from windlass.cli.machine_plugins import MachinePlugins
-from windlass.cli.plugin_uses import USED_BY_OBJECTS, Provided, entries_of, find_uses, read_reports
+from windlass.cli.plugin_uses import USED_BY_OBJECTS, Provided, find_uses, read_reports, split_entries
 from windlass.client.client import Client
 from windlass.config import Config
 from windlass.errors import NotFoundError, PluginError, WindlassError
@@ -103,9 +103,7 @@ def find_obstacles(
 
     async def check(client: Client) -> list[str]:
         obstacles = [*await with_objects(client, own), *await objects_needing(client, others, names)]
-        third_party = [entry for entry in entries_of(await read_reports(client)) if entry.get("distribution")]
-        removed = [entry for entry in third_party if entry["name"] in names]
-        kept = [entry for entry in third_party if entry["name"] not in names]
+        removed, kept = split_entries(await read_reports(client), names)
         if any(entry.get("fromCluster") for entry in removed):  # the cluster keeps its own copy
             return obstacles
         return [*obstacles, *await find_uses(client, Provided.of(removed, drivers), Provided.of(kept))]

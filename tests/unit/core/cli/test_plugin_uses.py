@@ -79,6 +79,7 @@ def test_both_commands_name_finalizers_and_volumes(installed, windlass_cluster_f
     inline = {"volumes": [{"name": "data", "csi": {"driver": "disks.example.org"}}]}
     cluster.apply(
         core("ConfigMap", "shop", {"labels": {"recorded": "yes"}}),
+        core("ConfigMap", "untracked"),
         core("StorageClass", "fast", apiVersion="storage.k8s.io/v1", provisioner="example.org/disks"),
         core("StorageClass", "other", apiVersion="storage.k8s.io/v1", provisioner="example.org/other"),
         volume("mounted", csi={"driver": "disks.example.org", "volumeHandle": "1"}),
@@ -87,9 +88,11 @@ def test_both_commands_name_finalizers_and_volumes(installed, windlass_cluster_f
         workload(pod_spec=inline),
     )
     cluster.wait_for("configmaps", "shop", lambda obj: obj["metadata"].get("finalizers"))
+    cluster.patch("configmaps", "untracked", {"metadata": {"finalizers": ["example.org/own"]}})
     obstacles = cluster.run(partial(find_obstacles, plugin=plugin))
     assert [obstacle.partition(" (")[0] for obstacle in obstacles] == [
         f"its finalizer {FINALIZER} would block the deletion of configmaps default/shop",
+        "its finalizer example.org/own would block the deletion of configmaps default/untracked",
         "persistentvolumes mounted, provisioned could be neither mounted nor deleted without its volume driver",
         "storageclasses fast name its provisioner",
         "deployments.apps default/web use its volume driver",
@@ -115,9 +118,16 @@ def test_without_the_api_the_command_warns_first(installed):
     assert installed().startswith("warning: cannot check for objects that have its finalizers")
 
 
+def test_a_plugin_that_no_object_can_need_is_removed_without_the_api(installed, tmp_path):
+    (tmp_path / "site" / "records_plugin.py").write_text("")
+    assert installed() == "removed\n"
+
+
 def test_a_setting_that_names_a_registration_is_an_obstacle(installed, tmp_path):
     config = tmp_path / "windlass.toml"
-    config.write_text('[manager]\ncontrollers = "job, records"\n[hostagent]\nruntime = "records"\n')
+    config.write_text(
+        '[manager]\ncontrollers = "job, records"\n[hostagent]\nruntime = "records"\n[plugins.config.other]\ncontrollers = ["records"]\n'
+    )
     with pytest.raises(
         PluginError, match=r": the configuration selects controllers/records in \[manager\] controllers\."
     ):

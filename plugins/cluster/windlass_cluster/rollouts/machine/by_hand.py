@@ -78,7 +78,9 @@ def _check_own_plugins(processes: ProcessTable) -> None:
 
 def _plugins_in(path: Iterable[str]) -> set[str]:
     distributions = installed_distributions(path)
-    names = {canonicalize_name(one.name) for one in distributions if one.entry_points.select(group="windlass")}
+    names: set[str] = {
+        canonicalize_name(one.name) for one in distributions if one.entry_points.select(group="windlass")
+    }
     return names - {OWN_DISTRIBUTION, FORMER_DISTRIBUTION}
 
 

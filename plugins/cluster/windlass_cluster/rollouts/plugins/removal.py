@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from windlass.apimachinery.types import Obj
-from windlass.cli.plugin_uses import Provided, entries_of, find_uses, read_reports
+from windlass.cli.plugin_uses import Provided, find_uses, read_reports, split_entries
 from windlass.cli.uninstalling import objects_needing, with_objects
 from windlass.client import Client
 from windlass.client.discovery import discover
@@ -38,9 +38,7 @@ async def find_obstacles(client: Client, plugin: Plugin) -> list[str]:
     """Return why the cluster still needs a plugin."""
     try:
         reports = await read_reports(client)
-        third_party = [entry for entry in entries_of(reports) if entry.get("distribution")]
-        removed = Provided.of([entry for entry in third_party if entry["name"] in plugin.entry_points])
-        kept = Provided.of([entry for entry in third_party if entry["name"] not in plugin.entry_points])
+        removed, kept = map(Provided.of, split_entries(reports, plugin.entry_points))
         obstacles = _needed_by_processes(reports, plugin)
         served = (await discover(client)).resources
         own = [found.resource for found in served if found.kind in removed.names("kinds")]

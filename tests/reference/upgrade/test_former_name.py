@@ -97,6 +97,7 @@ class Machine:
 
     def check_sole_owner(self, name):
         """One distribution has Windlass's files, which are all there, and the command. No other file is left."""
+        wait_until(lambda: not (self.site / "windlass-release.pth").exists())
         wait_until(lambda: len(list(self.site.glob("windlass*.dist-info"))) == 1)
         (owner,) = metadata.distributions(name=name, path=[str(self.site)])
         recorded = {row.partition(",")[0] for row in owner.read_text("RECORD").splitlines()}

@@ -27,11 +27,11 @@ from windlass.config.interpreter import OWN_PYTHON
 from windlass.errors import PluginError
 from windlass.files import staging_directory
 from windlass.plugin.loading.installation import check_packages
-from windlass.plugin.loading.requirements import NEEDS_FORMER_NAME, Packages, read_packages
+from windlass.plugin.loading.requirements import NEEDS_FORMER_NAME, Packages, find_needs, read_packages
 from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION, __version__
 
 REINSTALLING = frozenset({"--force-reinstall", "--reinstall", "--ignore-installed", "-I"})
-"""These options would also replace Windlass, so they apply only to the requested distributions."""
+"""These options would also replace Windlass, so they are applied in a second step."""
 UPGRADING = frozenset({"--upgrade", "-U"})
 NO_FORMER_NAME = f"{FORMER_DISTRIBUTION}<0"
 """No version meets this constraint, so nothing can bring in the unrelated project."""
@@ -75,10 +75,19 @@ def install(requirements: Sequence[str]) -> None:
             warn(effect)
         run(*constrained, *arguments)
         if not REINSTALLING.isdisjoint(requirements):
-            # Without dependencies, an installer would take the latest version instead of the one that it has resolved.
-            installed = machine.in_environment()
-            _add_lines(constraints, [f"{name}=={installed[name].version}" for name in requested if name in installed])
-            run(*constrained, "--no-deps", *requirements)
+            _reinstall([*constrained, *requirements], constraints, requested, machine.in_environment())
+
+
+def _reinstall(command: Sequence[str], constraints: Path, requested: Packages, installed: Packages) -> None:
+    """Install the requested distributions and their libraries again, but not Windlass and what only it needs."""
+    needs = [need for need in find_needs(installed) if need.root.name in requested and need.name != OWN_DISTRIBUTION]
+    libraries = {need.name: need.requirement.url for need in needs if need.name not in requested}
+    if "--no-deps" in command:
+        libraries = {}
+    # Without dependencies, an installer would take the latest version instead of the one that it has resolved.
+    names = installed.keys() & {*requested, *libraries}
+    _add_lines(constraints, [f"{name}=={installed[name].version}" for name in names])
+    run(*command, "--no-deps", *(f"{name} @ {url}" if url else name for name, url in libraries.items()))
 
 
 def _add_lines(path: Path, lines: Iterable[str]) -> None:

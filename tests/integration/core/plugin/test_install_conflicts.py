@@ -140,6 +140,7 @@ def test_an_installation_without_effect_is_reported(machine):
     assert "will not load old, because it is not in [plugins] allowed" in machine.install("old").stderr
     assert "Nothing has changed" in machine.install("old").stdout
     assert "Installed lib 1, old 1" in machine.install("--force-reinstall", "old").stdout
+    assert "Installed old 1" in machine.install("--force-reinstall", "--no-deps", "old").stdout
 
 
 def test_a_plugin_that_another_needs_is_not_uninstalled(machine):

@@ -113,7 +113,7 @@ def test_kinds_and_routes_are_served_by_the_third_party(make_plugin, tmp_path):
     assert overriding == {"kinds/PluginReport", "kinds/ComponentStatus", "the route /dashboard"}
 
 
-def test_a_command_wins_unless_the_first_release_had_it(tmp_path, monkeypatch):
+def test_a_command_wins_unless_its_name_is_reserved(tmp_path, monkeypatch):
     (tmp_path / "old.py").write_text(COMMANDS)
     (tmp_path / "broken.py").write_text("raise SystemExit")
     monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))

@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.misconfigured_applications import policy
 from tests.support.workloads import claim, core, ingress, mounting, service, workload
-from windlass_diagnosis.checks import pods, probes
+from windlass_diagnosis.checks import finalizers, pods, probes
 
 pytestmark = pytest.mark.windlass(
     virtual_clock=True, config={"windlass-runtime-hollow": {"missing_images": ["missing:1"]}}
@@ -240,8 +240,8 @@ def test_a_namespace_that_cannot_be_deleted_names_the_object_and_its_finalizer(c
 
 
 def test_a_finalizer_whose_operator_does_not_run(case):
-    finalizers = ["operators.windlass.dev/removed", "operators.windlass.dev/job", "example.org/hold"]
-    case.apply(core("ConfigMap", "held", {"finalizers": finalizers}))
+    held = ["operators.windlass.dev/removed", "operators.windlass.dev/job", "example.org/hold"]
+    case.apply(core("ConfigMap", "held", {"finalizers": held}))
     case.cluster.delete("namespaces", case.namespace)
     case.cluster.advance(30)
     ending = "waits for the finalizer operators.windlass.dev/removed, which no plugin handles."
@@ -313,3 +313,8 @@ def test_a_worker_that_exits_after_its_work_gets_only_a_note(case):
     case.cluster.advance(125)
     assert case.watch(20, step=5) == []
     assert [note["reason"] for note in case.diagnose()["notes"]] == ["ExitsImmediately"]
+
+
+@pytest.mark.parametrize("obj", [{"kind": "Namespace"}, {"kind": "Widget", "status": "any shape"}])
+def test_only_a_namespace_that_reports_them_has_remaining_finalizers(obj):
+    assert finalizers._remaining_finalizers(obj) == []

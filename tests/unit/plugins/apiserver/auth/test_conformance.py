@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from tests.support.suites import without
-from windlass import Attributes, Credentials, Decision, UnauthorizedError, UserInfo
+from windlass import Attributes, AuthenticatorContext, Credentials, Decision, DriverContext, UnauthorizedError, UserInfo
 from windlass.client.asgi import peer_certificate
 from windlass.clock import SystemClock
 from windlass.testing.conformance.auth import AuthenticatorConformance, AuthorizerConformance
@@ -41,7 +41,7 @@ class BuiltIn(AuthenticatorConformance):
         reader.put("secrets", token_secret(TOKEN, None))
         reader.put("serviceaccounts", {"metadata": {"name": "ci", "namespace": "shop", "uid": "u1"}})
         config = {"token_file": pki / "tokens.csv", "pki_dir": str(pki), "reader": reader, "clock": SystemClock()}
-        return AUTHENTICATORS[name](config)
+        return AUTHENTICATORS[name](AuthenticatorContext.of(config))
 
     @pytest.fixture
     def credentials(self, name, pki):
@@ -73,7 +73,7 @@ class TestAuthorizers(AuthorizerConformance):
         reader.put("roles.rbac.authorization.k8s.io", {"metadata": metadata, "rules": rules})
         binding = {"roleRef": {"kind": "Role", "name": "one"}, "subjects": [{"kind": "User", "name": "ada"}]}
         reader.put("rolebindings.rbac.authorization.k8s.io", {"metadata": metadata, **binding})
-        return AUTHORIZERS[name]({})
+        return AUTHORIZERS[name](DriverContext())
 
     @pytest.fixture
     def examples(self, name):

@@ -161,7 +161,7 @@ def test_a_bundle_replaces_the_installation_and_the_earlier_one_goes_back(machin
     check_upgraded(machine)
     machine.check_sole_owner("windlass-orchestrator")
 
-    machine(f"windlass down; mv $PREFIX aside; $UV_PYTHON earlier.bundle {install}")
+    machine(f"windlass down; mv $PREFIX aside; aside/bin/python earlier.bundle {install}")  # it has the calls
     machine.add_process_calls()
     machine("windlass up")
     machine.wait_for("0.6.0")

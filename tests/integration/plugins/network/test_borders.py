@@ -74,6 +74,15 @@ async def test_a_neighbour_with_a_route_reaches_only_published_ports(lab, mode, 
     assert is_closed(lab.neighbour, ips[0])
 
 
+@pytest.mark.parametrize(("mode", "is_trusted"), [("vxlan", False), ("host-gw", True)])
+async def test_another_node_routes_to_pods_only_if_there_is_no_tunnel(lab, mode, is_trusted):
+    route_through_host(lab)
+    node = await lab.node(lab.host, "192.0.2.1", mode=mode)
+    await node.bridge.set_peers([NodePeer("node-2", ["192.0.2.2"], ["10.244.2.0/24"])])
+    _, ips = await lab.pod(node)
+    assert is_closed(lab.neighbour, ips[0]) != is_trusted
+
+
 async def test_a_neighbour_cannot_use_the_tunnel_to_another_node(lab):
     far = lab.new()
     sh(lab.host, f"ip link add eth1 up type veth peer name eth0 netns {far.split('/')[2]}")

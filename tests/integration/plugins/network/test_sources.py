@@ -1,6 +1,7 @@
 """A pod sends only from its own addresses. The tests change a pod's link, which gives the frames of a raw socket."""
 
 import socket
+from unittest.mock import patch
 
 import pytest
 
@@ -11,6 +12,7 @@ from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.bridge import host
 from windlass_network.bridge.driver import BridgeDriver
 from windlass_network.bridge.plan import mac_address
+from windlass_network.cni.driver import POD_LINKS
 
 pytestmark = pytest.mark.root
 PORT = 5000
@@ -118,8 +120,8 @@ async def test_a_kernel_without_the_family_runs_pods_and_is_reported(lab, monkey
             raise NetworkDriverError("Operation not supported")
         return run_tool(*command, stdin=stdin)
 
-    with monkeypatch.context() as patch:
-        patch.setattr(host, "run_tool", without_bridges)
+    with monkeypatch.context() as patched:
+        patched.setattr(host, "run_tool", without_bridges)
         node = await lab.node(lab.host, "192.0.2.1")
         _, own = await lab.pod(node)
         assert connect(lab.host, own[0]) == "open"
@@ -127,3 +129,15 @@ async def test_a_kernel_without_the_family_runs_pods_and_is_reported(lab, monkey
     await node.bridge.status()
     assert await node.reasons() == []
     assert own[0] in sh(lab.host, "nft list table bridge windlass-bridge-wl0")
+
+
+async def test_a_node_at_rest_does_not_write_the_table(lab, node):
+    await lab.pod(node)
+    with patch.object(host.sources, "changes", wraps=host.sources.changes) as changes:
+        await node.bridge.status()
+    changes.assert_not_called()
+
+
+async def test_the_links_of_another_driver_get_no_table(lab):
+    await lab.node(lab.host, "192.0.2.1", pod_links=POD_LINKS)
+    assert "table bridge" not in sh(lab.host, "nft list tables")

@@ -53,3 +53,9 @@ def test_nothing_is_written_while_no_client_is_confined(tmp_path):
     clients.set_everyone(is_confined=False)
     clients.set_addresses([])
     assert not (tmp_path / "dns").exists()
+
+
+def test_clients_are_confined_without_a_directory():
+    clients = ConfinedClients()
+    clients.set_addresses([CONFINED])
+    assert (CONFINED in clients, FREE in clients) == (True, False)

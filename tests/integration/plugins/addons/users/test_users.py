@@ -436,6 +436,25 @@ def test_an_existing_namespace_keeps_its_clients_and_those_that_lose_access_are_
     assert isolation(cluster, shop) == ["all"]
 
 
+def test_a_failure_keeps_the_labels_that_a_namespace_had(cluster, run, name):
+    run(f"add {name} --pod-security baseline")
+    before = cluster.get("namespaces", name)["metadata"]["labels"]
+    bind(cluster, f"windlass-user-{name}-b", "bob", "edit", name)
+    run(f"add {name}-b -n {name} --pod-security baseline", fails=True)
+    assert cluster.get("namespaces", name)["metadata"]["labels"] == before
+
+
+def test_no_loss_of_access_is_named_where_there_was_none(cluster, run, name):
+    busy, empty = f"{name}-busy", f"{name}-empty"
+    run(f"add {name}")
+    for namespace in (busy, empty):
+        add_namespace(cluster, namespace)
+    add_pod(cluster, busy)
+    assert "may no longer connect" not in run(f"add {empty} -n {empty} --isolate")
+    output = run(f"add {busy} -n {busy} --pod-security baseline --no-isolate")
+    assert empty not in output
+
+
 def test_priorities_are_replaced_kept_and_removed_with_the_user(cluster, run, name):
     for priority in ("high", "top"):
         header = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": priority}}

@@ -32,3 +32,13 @@ def test_only_the_clusters_own_trust_is_removed(monkeypatch, rule, is_denied):
     monkeypatch.setattr(host_input, "read_filters", lambda: filters)
     zones = host_input.read_zones(ClusterTraffic("wl0", remote_pods=["10.244.1.0/24"]))
     assert bool(denials(zones, PublishedPort(4, "tcp", 5432, "192.0.2.1"), "10.244.1.2", "wl0")) == is_denied
+
+
+def test_a_table_that_is_up_to_date_is_not_written_again(monkeypatch):
+    """Each write would make the agent read the firewall again, and then write again."""
+    written = []
+    monkeypatch.setattr(host_input, "run_tool", lambda *_, stdin: written.append(stdin))
+    monkeypatch.setattr(host_input, "_input_chain", lambda _bridge: "".join(written))
+    for _ in range(2):
+        host_input.sync_table(ClusterTraffic("wl0"), [])
+    assert len(written) == 1

@@ -5,11 +5,12 @@ import json
 import pytest
 
 from windlass.errors import NetworkDriverError
-from windlass_hostlib.hostnet.inbound import reading
+from windlass_hostlib.hostnet.inbound import legacy, reading
 from windlass_hostlib.hostnet.inbound.access import Access, PublishedPort, Reach, access_to
 from windlass_hostlib.hostnet.inbound.iptables_rules import read_iptables
 from windlass_hostlib.hostnet.inbound.model import merged
 from windlass_hostlib.hostnet.inbound.nftables_rules import read_nftables
+from windlass_hostlib.hostnet.inbound.rendering import copy_filter
 
 WEB = PublishedPort(4, "tcp", 80, "192.0.2.1")
 ENTRY = {"family": "inet", "table": "mine", "name": "input", "type": "filter", "hook": "input"}
@@ -292,3 +293,33 @@ def test_a_single_allowed_client_is_named_by_its_address():
 def test_a_rule_for_the_other_ip_version_names_no_client():
     other = iptables("DROP", "-A INPUT -s 2001:db8::7/128 -j ACCEPT", tool="ip6tables-nft", version=6)
     assert access_to([iptables("DROP"), other], WEB, ["eth0"]).reach is Reach.CLOSED
+
+
+def test_a_node_of_the_other_ip_version_hides_no_client():
+    found = iptables("DROP", "-A INPUT -s 192.0.2.7/32 -j ACCEPT")
+    assert access_to([found], WEB, ["eth0"], ["::/96"]).allowed == ("192.0.2.7",)
+
+
+def test_a_host_without_nft_has_no_nftables_filters(listings, monkeypatch):
+    monkeypatch.setattr(reading, "find_tool", lambda _name: None)
+    assert reading.read_filters() == []
+
+
+@pytest.mark.parametrize(
+    ("match", "copied"),
+    [
+        ("-s 192.0.2.7/32", ["ip saddr 192.0.2.7 accept"]),
+        ("! -s 192.0.2.7/32", ["ip saddr != 192.0.2.7 accept"]),
+        ("-i eth0", ['iifname "eth0" accept']),
+        ("-i a*b", []),
+        ("-p udp -m udp --dport 53", ["meta l4proto udp ct original proto-dst 53 accept"]),
+    ],
+)
+def test_a_rule_is_copied_with_its_meaning(match, copied):
+    assert copy_filter(iptables("DROP", f"-A INPUT {match} -j ACCEPT"), "host")["host-0-INPUT"] == copied
+
+
+def test_a_missing_legacy_table_is_not_read_because_that_would_create_it(monkeypatch):
+    monkeypatch.setattr(legacy, "_has_table", lambda _family: False)
+    monkeypatch.setattr(legacy, "_read_entries", lambda _family: b"created")
+    assert legacy.read_legacy_rules() == ()

@@ -11,6 +11,7 @@ from windlass.errors import BackupError
 from windlass_admission.egress_limit import LimitedHostNetwork
 from windlass_backups.cluster.drill import limit_egress
 from windlass_backups.cluster.preparing import Target
+from windlass_backups.commands.drill_egress import describe_limit, parse_limit
 from windlass_kinds.objects.egress import EgressLimit
 
 CRITICAL = {"priorityClassName": "system-node-critical"}
@@ -75,3 +76,16 @@ def test_a_new_pod_is_moved_off_the_hosts_network(text, spec, operation, is_move
     LimitedHostNetwork().admit(request)
     assert ("hostNetwork" not in pod["spec"]) is is_moved
     assert bool(request.warnings) is is_moved
+
+
+def test_all_lifts_the_limit():
+    assert parse_limit(["192.0.2.0/24", "all"]) is None
+    assert describe_limit(None).startswith("egress is allowed")
+
+
+def test_a_drill_names_only_the_pods_that_it_moves():
+    stored = [item(PODS, "shop/agent", spec={"hostNetwork": True}), item(PODS, "shop/web", spec={})]
+    restore = restore_of(stored, None, node_name="new", is_drill=True)
+    limit_egress(restore, EgressLimit(), "bridge")
+    assert "agent" in restore.notes[-1]
+    assert "web" not in restore.notes[-1]

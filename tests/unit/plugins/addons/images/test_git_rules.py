@@ -9,6 +9,7 @@ import pytest
 
 from tests.support.python_images import write_files
 from windlass_images.building.errors import BuildError
+from windlass_images.building.ignoring import IgnoreFiles
 from windlass_images.building.layers import Directory
 from windlass_images.building.sources import select_files
 
@@ -104,3 +105,10 @@ def test_nothing_is_built_if_git_cannot_read_its_configuration(project, home):
     write_files(home, {".gitconfig": "[core"})
     with pytest.raises(BuildError, match=r"git cannot report what it ignores in .*: fatal: bad config line"):
         select_files(project, (), print)
+
+
+def test_without_git_a_file_below_an_ignored_directory_is_ignored(tmp_path):
+    write_files(tmp_path, {".gitignore": "private/", "private/deploy/key": "", "public/key": ""})
+    rules = IgnoreFiles(tmp_path, tmp_path / "missing")
+    assert rules.is_ignored(tmp_path / "private/deploy/key")
+    assert not rules.is_ignored(tmp_path / "public/key")

@@ -12,6 +12,7 @@ from windlass import AdmissionRequest, Decision, ForbiddenError, UserInfo
 from windlass.apimachinery.names import HOST_ADDRESS
 from windlass_admission.pod_security.admission import PodSecurity, Policy
 from windlass_api.tenancy import lock
+from windlass_api.tenancy.writers import may_write_in
 from windlass_kinds.rules.ingress_hosts import NGINX, SHARED_WITH
 from windlass_kinds.rules.isolation import HAS_USERS
 
@@ -349,3 +350,14 @@ def test_a_new_level_names_the_services_that_lose_their_host_ports(level, count)
     request = AdmissionRequest("UPDATE", *target, new, old, UserInfo("admin"), False, reader, [])
     PodSecurity().validate(request)
     assert request.warnings == ["service web loses its ports on the nodes when it is next updated"] * count
+
+
+async def test_a_user_updates_a_load_balancer_that_has_only_a_host_name(api):
+    assert not await create(api, services("ann"), service(type="LoadBalancer"), **ANN)
+    status = {"loadBalancer": {"ingress": [{"hostname": "balancer.example.org"}]}}
+    assert not await patch(api, f"{services('ann')}/web/status", {"status": status})
+    assert not await patch(api, f"{services('ann')}/web", {"metadata": {"labels": {"a": "b"}}}, **ANN)
+
+
+def test_a_server_without_authorization_limits_no_writer():
+    assert may_write_in(SimpleNamespace(backend=SimpleNamespace(access=None)), "")

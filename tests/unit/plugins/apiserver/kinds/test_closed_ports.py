@@ -143,3 +143,8 @@ def test_a_large_range_of_ports_gives_a_few_reports():
 def test_an_invalid_record_of_one_node_affects_no_other(text):
     (closure,) = closures(published_pod(), node_with({CLOSED_PORTS: text}, "b"), node_with(DENY_ALL))
     assert closure.nodes == ["a"]
+
+
+def test_a_port_that_only_one_ip_version_reaches_is_reported():
+    dual = node_with(record_of(input_filter(version=6)), pod_ranges=["10.244.0.0/24", "fd00::/64"])
+    assert closures(published_pod(), dual)[0].commands == (OPEN_8080.replace("ipt", "ip6t"),)

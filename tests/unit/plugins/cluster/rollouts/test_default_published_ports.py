@@ -62,6 +62,13 @@ def test_a_port_is_named_if_only_one_ip_version_would_close(found, version, tool
     assert f"with `{tool} -I INPUT -p tcp --dport 30080 -j ACCEPT` there" in message
 
 
+def test_an_ipv6_address_does_not_hide_that_ipv4_would_close(found):
+    (message,) = found(
+        published_service("NodePort", ipFamilies=["IPv4", "IPv6"]), "-d 198.51.100.10/32 -j DROP", policy="ACCEPT"
+    )
+    assert "`iptables -I INPUT -p tcp --dport 30080 -j ACCEPT`" in message
+
+
 def test_what_does_not_change_is_not_named(found):
     assert found(published_service(), policy="ACCEPT") == []
     assert found(published_service(), tables="table ip filter\n") == []

@@ -15,7 +15,7 @@ def workload(spec, status=None, **metadata):
     return {"metadata": {"namespace": "shop", "name": "web", **metadata}, "spec": spec, "status": status}
 
 
-def found(kind, obj, runtime="process", handlers=(), **fields):
+def found(kind, obj, runtime="process", handlers=(), joined=False, **fields):
     status = {"nodeInfo": {"containerRuntimeVersion": f"{runtime}://1"}}
     status["runtimeHandlers"] = [{"name": name} for name in handlers]
     served = {
@@ -24,7 +24,7 @@ def found(kind, obj, runtime="process", handlers=(), **fields):
         runtime_handlers.WORKLOADS[kind]: [obj],
     }
     api = SimpleNamespace(get=lambda path: {"items": served.get(path)})
-    return list(runtime_handlers.find(Survey(SimpleNamespace(joined=False), None, api)))
+    return list(runtime_handlers.find(Survey(SimpleNamespace(joined=joined), None, api)))
 
 
 @pytest.mark.parametrize(
@@ -64,3 +64,11 @@ def test_a_class_that_works_or_is_accepted_is_not_named(options):
 )
 def test_what_starts_no_such_pod_is_not_named(kind, obj):
     assert found(kind, obj) == []
+
+
+def test_a_job_whose_failure_is_not_true_is_named():
+    assert found("job", workload(TEMPLATE, {"conditions": [{"type": "Failed", "status": "False"}]}))
+
+
+def test_a_worker_leaves_the_check_to_the_control_planes():
+    assert found("deployment", workload(TEMPLATE), joined=True) == []

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass.apimachinery.names import HOST_ADDRESS
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL, HOST_ADDRESS
 from windlass_cluster.rollouts.upgrade.defaults import conflicts, ingress_backends, isolation, user_levels
 from windlass_cluster.rollouts.upgrade.defaults.survey import ACCEPTED, RELEASE, Survey, how_to_accept
 from windlass_kinds.rules.ingress_hosts import NGINX
@@ -179,3 +179,38 @@ def test_what_baseline_would_forbid_in_a_shared_namespace_is_named(objects, affe
     assert not check(user_levels, joined=True, **objects)
     for remedied in (named("ann", {user_levels.ENFORCE: "privileged"}), named("ann", None, {ACCEPTED: RELEASE})):
         assert not check(user_levels, **{**objects, "namespaces": [remedied]})
+
+
+def test_a_worker_leaves_the_ingresses_to_the_control_planes():
+    ingress = named("shop/web", annotations={NGINX + "auth-url": "http://10.96.0.5/auth"})
+    assert check(ingress_backends, ingresses=[ingress])
+    assert not check(ingress_backends, joined=True, ingresses=[ingress])
+
+
+def test_a_reader_makes_no_namespace_a_users():
+    bindings = [named("ann/binding", OF_ANN, roleRef={"name": "view"})]
+    assert not check(namespaces=[named("ann"), named("shop", {CREATED_FOR: "bob"})], rolebindings=bindings)
+
+
+def test_a_policy_for_other_pods_does_not_hide_a_client():
+    elsewhere = named("shop/own", spec=policy({})["spec"])
+    for_others = named("ann/own", spec=policy({})["spec"] | {"podSelector": {"matchLabels": {"app": "other"}}})
+    assert check(networkpolicies=[elsewhere])
+    assert check(networkpolicies=[for_others])
+
+
+@pytest.mark.parametrize(("labels", "annotations"), [({COMPOSE_PROJECT_LABEL: "a"}, {}), ({}, {ACCEPTED: RELEASE})])
+def test_a_policy_of_compose_or_an_accepted_one_is_not_named(labels, annotations):
+    earlier = named(f"ann/{ISOLATION_POLICY}", OF_ANN, spec=OWN_PODS_ONLY)
+    own = named("ann/own", labels, annotations, spec=policy({"ports": [{"port": 80}]})["spec"])
+    assert not check(networkpolicies=[earlier, own], pods=[pod("ann/web")])
+
+
+def test_a_headless_service_has_no_address_to_look_for():
+    headless = named("ann/db", spec={"selector": {"app": "db"}, "clusterIPs": ["None"]})
+    assert not check(services=[headless], pods=[pod("shop/web", "None")])
+
+
+def test_a_label_that_is_no_network_is_left_alone():
+    peer = {"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "db"}}}
+    assert not check(networkpolicies=[named("shop/web", spec=policy({"from": [peer]})["spec"])], pods=[])

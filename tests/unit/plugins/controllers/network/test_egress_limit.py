@@ -167,3 +167,12 @@ async def test_a_simulated_pod_starts_without_a_network_namespace():
     context.runtime_name = network.SIMULATED
     pod = {"metadata": {"annotations": {"windlass.dev/loopback-only": "true"}}, "spec": {}}
     assert await network.connect(context, pod, SANDBOX) == context.host_ips
+
+
+async def test_a_port_without_a_number_opens_nothing(cluster):
+    metadata = {"name": "kubernetes-y", "labels": {"kubernetes.io/service-name": "kubernetes"}}
+    found = {"addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.11"]}], "ports": [{"name": "any"}]}
+    await cluster.client.create(ENDPOINTSLICES, {"metadata": metadata, **found}, "default")
+    node = await limited_node(cluster, "none")
+    await node.limiter.admit(node.pod, [POD])
+    assert "192.0.2.11" not in {place.address for place in node.table.plan.places}

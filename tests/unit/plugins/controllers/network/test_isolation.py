@@ -149,3 +149,9 @@ def test_both_families_and_the_addresses_that_calico_publishes_are_listed():
         {"cidr": "10.244.77.64/32"},
         {"cidr": "fd00:0:0:1::/127"},
     ]
+
+
+async def test_a_deleted_namespace_is_not_retried(cluster):
+    controllers = []
+    cluster.run_controllers(lambda context: controllers.append(IsolationController(context)) or controllers[0])
+    assert await controllers[0].reconcile("deleted") is None

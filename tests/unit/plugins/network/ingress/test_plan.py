@@ -97,6 +97,12 @@ def test_a_users_external_name_does_not_lead_to_a_node(of_users, addresses, prob
     assert (found.upstreams, reasons(found)) == ({"shop.web.80": addresses}, problems)
 
 
+def test_a_name_with_a_scoped_address_is_skipped():
+    objects = cluster(ingress(), services=[service(**external("near.example"))])
+    found = plan_ingress(replace(objects, addresses={"near.example": ["fe80::1%eth0"]}), read_certificate)
+    assert (found.upstreams, reasons(found)) == ({"shop.web.80": []}, ["InvalidEndpoint"])
+
+
 def test_an_invalid_trusted_proxy_trusts_nobody():
     ingress_class = {"metadata": {"annotations": {"windlass.dev/trusted-proxies": "10.0.0.0/8, lb"}}}
     found = plan_ingress(replace(cluster(), ingress_class=ingress_class), read_certificate)

@@ -123,3 +123,10 @@ def test_an_account_shows_how_many_secrets_it_has(served):
     made = accounts.create(secrets=[{"name": "a"}, {"name": "b"}], automountServiceAccountToken=False)
     assert accounts.row(made) == {"Name": "x", "Secrets": 2, "Age": "60m"}
     assert accounts.kind.short_names == ("sa",)
+
+
+@pytest.mark.parametrize(("address", "count"), [("fd00::1", 0), ("FD00:0::1", 1)])
+def test_an_endpoints_address_must_be_canonical(served, address, count):
+    obj = {"metadata": {"name": "a", "namespace": "a"}, "addressType": "IPv6", "endpoints": [{"addresses": [address]}]}
+    errors = served("discovery.k8s.io/v1", "EndpointSlice").strategy.validate(obj)
+    assert [error.field for error in errors] == ["endpoints[0].addresses[0]"] * count

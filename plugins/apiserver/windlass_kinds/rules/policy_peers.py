@@ -18,6 +18,7 @@ POLICY_LABEL = "networking.windlass.dev/policy-uid"
 PEER_LABEL = "networking.windlass.dev/peer"
 """On an EndpointSlice: the peer that it lists."""
 _COMPOSE_NETWORK = "external.network.compose.windlass.dev/"
+"""Begins the label that the members of a Compose network have in all projects."""
 
 
 @dataclass(frozen=True)

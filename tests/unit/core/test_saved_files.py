@@ -86,7 +86,7 @@ def test_encodings_and_line_endings_do_not_change_the_result(tmp_path, reader):
         assert read(tmp_path / name) == expected, name
 
 
-@pytest.mark.parametrize("reader", READERS)
+@pytest.mark.parametrize("reader", [name for name in READERS if name != "passphrase"])  # it may be random bytes
 def test_a_legacy_encoding_is_rejected_with_its_line(tmp_path, reader):
     text, read, _ = READERS[reader]
     (tmp_path / "file").write_bytes(text.encode("cp1252"))

@@ -115,17 +115,17 @@ def is_intact(path: Path, passphrase: str) -> bool:
 
 
 def read_passphrase(path: Path) -> str:
-    """Return the first line of a text file. Raises BackupError if it is unreadable or empty."""
+    """Return the first line of a file of text or random bytes. Raises BackupError if it is unreadable or empty."""
     return _first_line(_read_passphrase_file(path), path)
 
 
 def read_passphrase_for(encrypted: bytes, path: Path) -> str:
     """Like `read_passphrase`, to open a stored backup. Blocks.
 
-    Up to 0.6.0, the passphrase was the bytes of the first line, also in a file that is UTF-16 or no text at all.
+    Up to 0.6.0, the passphrase was the bytes of the first line, also in a file that is UTF-16.
     """
     content = _read_passphrase_file(path)
-    stored = re.split("[\r\n]", content.decode("utf-8-sig", "surrogateescape"))[0]
+    stored = _undecoded_line(content)
     try:
         passphrase = _first_line(content, path)
         if passphrase != stored:
@@ -144,11 +144,15 @@ def _read_passphrase_file(path: Path) -> bytes:
         raise BackupError(f"cannot read the passphrase file {path}: {error.strerror}") from error
 
 
+def _undecoded_line(content: bytes) -> str:
+    return re.split("[\r\n]", content.decode("utf-8-sig", "surrogateescape"))[0]
+
+
 def _first_line(content: bytes, path: Path) -> str:
     try:
         passphrase = decode_text(content).partition("\n")[0]
-    except EncodingError as error:
-        raise BackupError(f"the passphrase file {path} is not text: {error}") from None
+    except EncodingError:
+        passphrase = _undecoded_line(content)
     if not passphrase:
         raise BackupError(f"the first line of the passphrase file {path} is empty")
     return passphrase

@@ -184,7 +184,7 @@ def _read_key(key_file: Path) -> str:
     """Return the store's key as `--passphrase-file` reads it. A store that has none gets one for its backups."""
     from windlass.store.backup.encryption import read_passphrase  # noqa: PLC0415 - see `_back_up`
 
-    with suppress(UnicodeError):  # `read_passphrase` names the cause
+    with suppress(UnicodeError):  # `read_passphrase` accepts any bytes
         own_credentials(key_file)
     passphrase = read_passphrase(key_file)
     if len(passphrase) < MIN_KEY_CHARACTERS:

@@ -149,3 +149,8 @@ def test_a_backup_opens_with_the_passphrase_file_that_it_was_made_with(tmp_path,
     (tmp_path / "backup").write_bytes(encrypt(b"plain", {}, used.decode(errors="surrogateescape")))
     with files.open_backup(tmp_path / "backup", tmp_path / "passphrase") as (plain, _):
         assert plain.read() == b"plain"
+
+
+def test_a_passphrase_file_of_random_bytes_serves_new_backups(tmp_path):
+    (tmp_path / "passphrase").write_bytes(b"\x9c\0\xff\xfe\nrandom")
+    assert encryption.read_passphrase(tmp_path / "passphrase").encode(errors="surrogateescape") == b"\x9c\0\xff\xfe"

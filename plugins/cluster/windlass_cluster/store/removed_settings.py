@@ -9,8 +9,9 @@ from windlass.config.text import EncodingError, decode_text
 
 REMOVED_SETTINGS = (
     ("hostagent", "verify_pull_credentials"),
+    ("plugins", "allow_deprecated"),
     ("plugins", "config", "windlass-admission", "strict_validation"),
-    ("plugins", "config", "windlass-api-metrics", "lowercase_verbs"),
+    ("plugins", "config", "windlass-api-metrics"),
     ("plugins", "config", "windlass-devices-claims", "granular_status_authorization"),
 )
 

@@ -292,6 +292,8 @@ def test_a_backup_loses_the_settings_that_no_longer_exist(machine, tmp_path):
     files["config.toml"] = b"""
         hostagent = {verify_pull_credentials = true, max_pods = 7}
         plugins.config.windlass-admission.strict_validation = true
+        plugins.config.windlass-api-metrics.lowercase_verbs = true
+        plugins.allow_deprecated = ["old"]
         plugins.config.windlass-devices-claims.granular_status_authorization = true
     """
     plan_recovery(restore_of([], None), files, {})

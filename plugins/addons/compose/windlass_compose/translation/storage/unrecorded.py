@@ -1,6 +1,6 @@
 """Recovers the storage of a project that has no record of it, from its workloads and claims.
 
-That release copied a project path that had files, and gave any other a directory in the project's claim.
+In such a project, a path that had files is a copy, and any other is a directory in the project's claim.
 """
 
 from collections.abc import Iterable, Iterator

@@ -140,10 +140,11 @@ def test_upgrade_and_the_way_back(machine):
 
     machine("windlass down")
     machine("$PREFIX/bin/pip uninstall --yes windlass-orchestrator; $PREFIX/bin/pip install $OLD")
+    machine.add_process_calls()
     machine("windlass up")
     machine.wait_for("0.6.0")
     machine.check_sole_owner("windlass")
-    machine("windlass restore --dry-run data/before-upgrade-*.backup")
+    machine("windlass restore --dry-run --passphrase-file data/state.key data/before-upgrade-*.backup")
 
 
 def test_upgrade_with_a_bundle(machine):

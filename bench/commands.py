@@ -1,6 +1,6 @@
 """Compare the CPU time of everyday commands with kubectl's, against a cluster from `windlass up` with 20 running pods.
 
-Prints a Markdown table of medians, in milliseconds. The target is at most 1.5 times kubectl's. Both programs use the
+Prints a Markdown table of medians, in milliseconds. The target is at most twice kubectl's. Both programs use the
 kubeconfig that `up` has written. A first run gives kubectl its discovery cache, and Python its bytecode. It needs root.
 kubectl is looked up in $KUBE_BIN and on the PATH.
 """

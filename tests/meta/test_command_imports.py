@@ -22,7 +22,7 @@ COMMANDS = {
     "logs web": (98, ""),
     "logs deployment/web": (102, "tempfile"),
     "logs -f done": (101, "asyncio concurrent.futures logging subprocess"),
-    "exec web -- true": (93, "h11 wsproto"),
+    "exec web -- true": (94, ""),
     "apply -f pod.json": (79, ""),
     "apply -f pod.json --wait": (90, ""),
     "diff -f pod.json": (93, ""),

@@ -8,15 +8,13 @@ import os
 import threading
 import time
 from collections.abc import Sequence
-from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from wsproto import events
-from wsproto.connection import Connection, ConnectionType
-from wsproto.frame_protocol import CloseReason, Opcode
-from wsproto.utilities import LocalProtocolError
-
+from windlass.client.access.frames import frames
 from windlass.client.access.wire import ProtocolError, Wire
+
+if TYPE_CHECKING:
+    from wsproto.frame_protocol import Frame
 
 MAX_MESSAGE_BYTES = 4 * 1024 * 1024
 CLOSE_SECONDS = 10.0
@@ -46,10 +44,12 @@ class WebSocket:
 
     def __init__(self, wire: Wire, received: bytes = b"") -> None:
         self._wire = wire
-        self._connection = Connection(ConnectionType.CLIENT, trailing_data=received)
+        self._protocol = frames.FrameProtocol(client=True, extensions=[])
+        self._protocol.receive_bytes(received)
         self._encoding = threading.Lock()  # wsproto would take a second thread's message for a part of the first's
         self._parts = bytearray()
         self._is_receiving = False
+        self._is_closing = False
         self._has_ended = False
 
     async def receive(self) -> Message:
@@ -57,48 +57,55 @@ class WebSocket:
         self._is_receiving = True
         try:
             while not self._has_ended:
-                for event in self._connection.events():
-                    if message := self._handle(event):
+                for frame in self._protocol.received_frames():
+                    if message := self._handle(frame):
                         return message
-                self._connection.receive_data(await self._wire.read_some() or None)
-        except OSError:
+                data = await self._wire.read_some()
+                self._has_ended = not data
+                self._protocol.receive_bytes(data)
+        except OSError, frames.ParseFailed:
             self._has_ended = True
         finally:
             self._is_receiving = False
-        return Message(Opcode.CLOSE, CloseReason.ABNORMAL_CLOSURE)
+        return Message(frames.Opcode.CLOSE, frames.CloseReason.ABNORMAL_CLOSURE)
 
-    def _handle(self, event: events.Event) -> Message | None:
-        """Return the message that an event completes, if any."""
-        if isinstance(event, events.Message):
-            is_text = isinstance(event.data, str)
-            self._parts += event.data.encode() if is_text else event.data
-            if len(self._parts) > MAX_MESSAGE_BYTES:
-                raise ProtocolError("a message is too long")
-            if event.message_finished:
-                data = bytes(self._parts)
-                self._parts.clear()
-                return Message(Opcode.TEXT if is_text else Opcode.BINARY, data)
-        elif isinstance(event, events.Ping):
-            # Waiting for space could deadlock: the server may not read until this side has read its output.
-            self._send_soon(event.response())
-        elif isinstance(event, events.CloseConnection):  # also for an invalid frame and for a lost connection
+    def _handle(self, frame: Frame) -> Message | None:
+        """Return the message that a frame completes, if any."""
+        if isinstance(frame.payload, tuple):
             self._has_ended = True
             self.begin_closing()
-            return Message(Opcode.CLOSE, event.code)
-        return None
+            return Message(frames.Opcode.CLOSE, frame.payload[0])
+        payload = frame.payload.encode() if isinstance(frame.payload, str) else frame.payload
+        if frame.opcode is frames.Opcode.PING:
+            # Waiting for space could deadlock: the server may not read until this side has read its output.
+            self._wire.send_soon(bytes(self._protocol.pong(payload)))
+        if frame.opcode.iscontrol():
+            return None
+        self._parts += payload
+        if len(self._parts) > MAX_MESSAGE_BYTES:
+            raise ProtocolError("a message is too long")
+        if not frame.message_finished:
+            return None
+        message = Message(frame.opcode, bytes(self._parts))
+        self._parts.clear()
+        return message
 
     async def send_bytes(self, data: bytes) -> None:
         """Send a binary message. Raises ConnectionError."""
+        if self._is_closing or self._has_ended:
+            raise ConnectionResetError("the WebSocket is closed")
+        with self._encoding:
+            frame = self._protocol.send_data(data)
         try:
-            await self._wire.send(self._encode(events.BytesMessage(data)))
-        except LocalProtocolError:
-            raise ConnectionResetError("the WebSocket is closed") from None
+            await self._wire.send(bytes(frame))
         except OSError as error:
             raise ConnectionResetError("the connection was lost") from error
 
     def begin_closing(self) -> None:
         """Send the close frame if there is space for it."""
-        self._send_soon(events.CloseConnection(CloseReason.NORMAL_CLOSURE))
+        if not self._is_closing:
+            self._is_closing = True
+            self._wire.send_soon(bytes(self._protocol.close(frames.CloseReason.NORMAL_CLOSURE)))
 
     async def close(self) -> None:
         """Close it, and wait for the server to confirm, because a reset could discard what it has not read yet."""
@@ -108,11 +115,3 @@ class WebSocket:
         while not self._has_ended and not self._is_receiving and time.monotonic() < deadline:
             await self.receive()
         self._wire.close()
-
-    def _send_soon(self, event: events.Event) -> None:
-        with suppress(LocalProtocolError):  # nothing may follow the close frame
-            self._wire.send_soon(self._encode(event))
-
-    def _encode(self, event: events.Event) -> bytes:
-        with self._encoding:
-            return self._connection.send(event)

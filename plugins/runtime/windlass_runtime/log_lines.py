@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from windlass.plugin.interfaces.runtime import LogLine
 
+ROTATED_OUT = "the log was read too slowly, and rotation has deleted the next lines"
 MAX_LINE_BYTES = 1 << 20
 """A longer line is passed on in pieces, so that memory stays bounded."""
 

@@ -4,7 +4,8 @@ Docker stores a line of more than 16 KiB as several entries. It prefixes each of
 its `tail` parameter counts entries, as the kubelet's does.
 
 When Docker rotates a log that it is following, it can skip whole files, or send one again. A read that does not follow
-is correct. So after a rotation, such a read catches up, and a new stream follows from there.
+is correct. So after a rotation, such a read catches up, and a new stream follows from there. It repeats
+the last lines, unless rotation has deleted them, which ends the stream with an error.
 
 A whole log that is not followed comes from its files if possible, through `json_log.py`.
 """
@@ -21,7 +22,7 @@ from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import LogLine
 from windlass_runtime.docker import json_log
 from windlass_runtime.docker.engine import DockerEngine
-from windlass_runtime.log_lines import MAX_LINE_BYTES, LineJoiner
+from windlass_runtime.log_lines import MAX_LINE_BYTES, ROTATED_OUT, LineJoiner
 
 HEADER = 8
 OVERLAP_SECONDS = 1.0
@@ -92,6 +93,15 @@ def parse_line(stream: str, raw: bytes) -> LogLine:
     return LogLine(stamp.decode(), stream, content)
 
 
+def _still_awaited(timestamp: str, entries: list[LogLine]) -> str:
+    """Return '' once a repeated read has begun. Raises RuntimeDriverError if it begins after the timestamp."""
+    if not entries:
+        return timestamp
+    if timestamp and entries[0].timestamp > timestamp:
+        raise RuntimeDriverError(ROTATED_OUT)
+    return ""
+
+
 class ContainerLog:
     """The log of one container. Reading raises RuntimeDriverError. `file` is where a local Docker writes it."""
 
@@ -107,6 +117,7 @@ class ContainerLog:
         if since > 0:
             params["since"] = f"{since:.9f}"
         latest: dict[str, str] = {}
+        awaited = ""
         is_following = follow
         is_whole = not follow and tail < 0 and since <= 0
         while True:
@@ -118,6 +129,7 @@ class ContainerLog:
                 async for entries in batches:
                     if is_following and self._was_rotated(inode):
                         break
+                    awaited = _still_awaited(awaited, entries)
                     for line in joiner.feed(entries):
                         if line.stream not in known or line.timestamp > known[line.stream]:
                             known.pop(line.stream, None)
@@ -126,8 +138,9 @@ class ContainerLog:
             if not follow or (is_following and not self._was_rotated(inode)):
                 break
             is_following = not is_following
-            if last := max(latest.values(), default=""):
-                resumed = max(since, datetime.fromisoformat(last).timestamp() - OVERLAP_SECONDS)
+            awaited = max(latest.values(), default="")
+            if awaited:
+                resumed = max(since, datetime.fromisoformat(awaited).timestamp() - OVERLAP_SECONDS)
                 params = {"tail": "all", "since": f"{resumed:.9f}"}
         for line in joiner.flush():
             yield line

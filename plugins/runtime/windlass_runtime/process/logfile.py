@@ -9,10 +9,12 @@ from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
+from windlass import RuntimeDriverError
 from windlass.aio import first
 from windlass.clock import parse_rfc3339
 from windlass.plugin.interfaces.runtime import LogLine
 from windlass_hostlib.workers import DirectoryWatch
+from windlass_runtime.log_lines import ROTATED_OUT
 from windlass_runtime.process.crilog import MAX_FILES, MAX_PIECE, open_log, parse_line, rotated
 
 CHUNK = 256 * 1024
@@ -21,6 +23,8 @@ MAX_RAW_LINE_BYTES = MAX_PIECE + 256
 BATCH = 1000
 TAIL_BYTES = 64 << 20
 """How far from its end a file is searched for the last lines. A file that another program wrote may have any size."""
+CLOCK_TICK_NANOSECONDS = 10_000_000
+"""The times that one rename gives to two files may differ by this much."""
 
 
 def _seconds(stamp: str) -> float:
@@ -31,6 +35,14 @@ def _seconds(stamp: str) -> float:
         return 0.0
 
 
+def _has_gap(current: os.stat_result, oldest: os.stat_result) -> bool:
+    """Return whether a file is missing between a deleted one and the oldest that is left.
+
+    A rotation deletes a file by renaming its successor over it. So a file that was renamed later is not its successor.
+    """
+    return current.st_nlink == 0 and oldest.st_ctime_ns > current.st_ctime_ns + CLOCK_TICK_NANOSECONDS
+
+
 class LogReader:
     """Reads a log's complete lines from the last position, from its oldest rotated file on, and across rotations.
 
@@ -38,6 +50,8 @@ class LogReader:
     """
 
     def __init__(self, path: Path, max_bytes: int = -1) -> None:
+        self.has_gap = False
+        """Whether reading has stopped, because rotation has deleted the next file."""
         self._path = path
         self._max_bytes = max_bytes
         self._file = -1
@@ -51,7 +65,7 @@ class LogReader:
             self._newer = self._newer or self._open_newer()
             if self._file >= 0:
                 yield from self._drain()  # only now is it certain that a rotated file has all its lines
-            if not self._newer:
+            if self.has_gap or not self._newer:
                 return
             self._advance()
 
@@ -72,8 +86,11 @@ class LogReader:
                 if is_read or found.setdefault(status.st_ino, file) != file:
                     os.close(file)
                 if is_read:
-                    break
-        return list(found.values())
+                    return list(found.values())
+        files = list(found.values())
+        if current and len(files) > 1:
+            self.has_gap = _has_gap(os.fstat(self._file), os.fstat(files[-1]))
+        return files
 
     def _advance(self) -> None:
         if self._file >= 0:
@@ -123,7 +140,10 @@ class LineSelection:
 async def read_log(
     path: Path, wanted: LineSelection, *, watch: DirectoryWatch | None, exited: Callable[[], Awaitable[None]]
 ) -> AsyncIterator[LogLine]:
-    """Yield the log, rotated files first. With a `watch` of its directory, follow it until `exited` returns."""
+    """Yield the log, rotated files first. With a `watch` of its directory, follow it until `exited` returns.
+
+    Raises RuntimeDriverError where rotation has deleted unread lines.
+    """
     reader = LogReader(path, TAIL_BYTES if wanted.tail >= 0 else -1)
     try:
         with watch.changes(str(path.parent)) if watch else contextlib.nullcontext() as changed:
@@ -133,6 +153,8 @@ async def read_log(
                 while batch := await asyncio.to_thread(list, islice(lines, BATCH)):
                     for line in batch:
                         yield line
+                if reader.has_gap:
+                    raise RuntimeDriverError(ROTATED_OUT)
                 if changed is None or is_over:
                     return
                 is_over = 0 in await first(exited(), changed.wait())

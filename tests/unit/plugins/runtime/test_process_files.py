@@ -443,6 +443,21 @@ def test_a_reader_that_has_fallen_behind_skips_no_rotated_file(tmp_path):
     reader.close()
 
 
+async def test_lines_that_were_rotated_out_end_the_stream_with_an_error(log):
+    writer = LogWriter(log, rotate_bytes=100)
+    writer.feed("stdout", b"first\n")
+    watch = DirectoryWatch()
+    lines = read_log(log, LineSelection(), watch=watch, exited=asyncio.Event().wait)
+    assert (await anext(lines)).content == b"first\n"
+    for letter in (b"a", b"b", b"c", b"d"):
+        await asyncio.sleep(0.03)  # the files' times must differ
+        writer.feed("stdout", letter * 100 + b"\n")
+    assert (await anext(lines)).content[:1] == b"a"
+    with pytest.raises(RuntimeDriverError, match="rotation has deleted"):
+        await anext(lines)
+    watch.close()
+
+
 def test_a_reserved_record_is_written_on_a_full_disk(tmp_path, monkeypatch):
     def fail(_path, _content):
         raise OSError(errno.ENOSPC, "No space left on device")

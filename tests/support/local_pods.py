@@ -101,7 +101,7 @@ class LocalPod:
             self.prepare()
         settings = {"volume": self.volume, "state": self.state, "message": self.message, "work": self.work}
         settings |= {"seeds": self.run.seeds.directory, "upload": "no", "streams": "separate", "input": "none"}
-        settings |= {"expect": 0, "linger": 0, "timeout": 600} | given
+        settings |= {"expect": 0, "linger": 0, "timeout": 600, "pause": 1} | given
         words = self.command("launcher", *(f"{name}={value}" for name, value in settings.items()), "--", *command)
         streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": subprocess.DEVNULL}
         directory = given.get("directory", self.work)

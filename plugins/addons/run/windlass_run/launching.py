@@ -33,6 +33,7 @@ LINGER_WITHOUT_CLAIM_SECONDS = 3600
 SHORT_LIMIT_SECONDS = 30
 """Waiting for a client could take a finished program past a time limit that is shorter than this."""
 SENDER_SECONDS = 60
+SAVE_SECONDS = 5
 CHECK_FAILURES = (125, 126, 127, 128)
 """The launcher's exit code for a missing tool, and those of runtimes for a missing shell."""
 
@@ -226,6 +227,7 @@ def _settings(launch: Launch, options: Options) -> dict[str, object]:
     if options.image:
         settings |= {"seeds": PROGRAMS_PATH, "upload": "yes" if launch.has_large_seeds else "no", "work": SCRATCH}
         settings["tools"] = TOOLS
+        settings["pause"] = SAVE_SECONDS
     return settings
 
 

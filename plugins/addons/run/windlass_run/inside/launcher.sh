@@ -3,6 +3,7 @@
 #   upload   `yes` if the client sends the archive instead
 #   tools    the programs that it and volume.sh need
 #   work     where the container has the working directory of the volume
+#   pause    the least number of seconds between two copies of the image's own working directory
 # Names begin with an underscore, because an assignment would change a variable of the program that has the same name.
 while [ "$1" != -- ]; do
     eval "_${1%%=*}=\${1#*=}"
@@ -14,6 +15,7 @@ PATH=$PATH:/usr/bin:/bin
 _TICKS=20 # in a second
 _LEFTOVER_SECONDS=2
 _GRACE_SECONDS=30
+_PAUSE_FACTOR=10 # so that saving takes at most a tenth of the time
 
 tick() {
     sleep 0.05
@@ -158,11 +160,75 @@ choose_directory() {
     list_own_directory >"$_state/own"
 }
 
-save_own_directory() {
-    [ -e "$_state/own" ] || return 0
-    list_own_directory | LC_ALL=C sort - "$_state/own" "$_state/own" | LC_ALL=C uniq -u | while IFS= read -r _line; do
+# Print the lines of the input that are not in a file of the state.
+without() {
+    LC_ALL=C sort - "$_state/$1" "$_state/$1" | LC_ALL=C uniq -u
+}
+
+# A kill during the copy must not destroy the previous version.
+save_file() {
+    _target=$_work/$1
+    _partial=$_work/.windlass-partial
+    mkdir -p "${_target%/*}" || return
+    [ ! -L "$_target" ] || rm -f "$_target"
+    [ ! -d "$_target" ] && cp -Ppf "$1" "$_partial" && mv -f "$_partial" "$_target" && return
+    rm -f "$_partial"
+    return 1
+}
+
+# Remove the copies of the program's temporary files.
+remove_stale_copies() {
+    while IFS= read -r _line; do
         _file=${_line#*/}
-        mkdir -p "$_work/${_file%/*}" && cp -Ppf "$_file" "$_work/$_file" || fault "could not save $_file"
+        [ -f "$_file" ] || [ -L "$_file" ] && continue
+        rm -f "$_work/$_file"
+        while [ ! -d "${_file%/*}" ] && rmdir "$_work/${_file%/*}"; do _file=${_file%/*}; done
+    done <"$_state/saved"
+} 2>/dev/null
+
+save_changes() {
+    remove_stale_copies
+    list_own_directory | without own >"$_state/changed"
+    without saved <"$_state/changed" >"$_state/unsaved"
+    without unsaved <"$_state/changed" >"$_state/saved"
+    while IFS= read -r _line; do
+        save_file "${_line#*/}" || _line=failed/${_line#*/}
+        printf '%s\n' "$_line" >>"$_state/saved"
+    done <"$_state/unsaved"
+}
+
+# A kill, as for lack of memory, takes the launcher too, and the node then deletes the container's own files.
+keep_saving() {
+    trap exit TERM
+    _seconds=0
+    while [ -e /proc/$$ ]; do
+        sleep $((_pause + _seconds * _PAUSE_FACTOR)) &
+        wait $!
+        read_clock
+        _began=$_now
+        save_changes
+        read_clock
+        _seconds=$((_now - _began))
+    done
+}
+
+start_saving() {
+    [ -e "$_state/own" ] || return 0
+    true >"$_state/saved"
+    keep_saving >/dev/null 2>&1 &
+    _saver=$!
+}
+
+# It copies every changed file again, because BusyBox's times may hide a change.
+finish_saving() {
+    [ -e "$_state/own" ] || return 0
+    kill $_saver 2>/dev/null
+    wait $_saver 2>/dev/null
+    remove_stale_copies
+    list_own_directory | without own | while IFS= read -r _line; do
+        _file=${_line#*/}
+        # A volume may lack the space for two versions.
+        save_file "$_file" 2>/dev/null || cp -Ppf "$_file" "$_work/$_file" || fault "could not save $_file"
     done
 }
 
@@ -268,10 +334,11 @@ fi
 mkfifo "$_state/stdout" "$_state/stderr" || fail 125 "cannot use the launcher: its user cannot write to $_state"
 copy stdout &
 copy stderr >&2 &
+start_saving
 run_program "$@"
 end_leftovers
 within $_GRACE_SECONDS is_copied || fault 'may have lost output: a background process kept it open'
-save_own_directory
+finish_saving
 if [ $_code = 126 ] && has_no_modes; then
     warn 'the default StorageClass has no executable files, so start a script with its interpreter, such as sh'
 fi

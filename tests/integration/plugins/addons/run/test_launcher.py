@@ -3,6 +3,7 @@
 import asyncio
 import os
 import random
+import signal
 import subprocess
 import tempfile
 from functools import partial
@@ -155,3 +156,21 @@ async def test_uploaded_seeds_reach_the_images_own_directory_and_its_changes_com
     assert pod.launch("cat input out/step own >result", **settings) == 0
     await pod.fetch()
     assert tree(home) == {"input": "a", "out/0/step": "b", "out/1/step": "other", "result": "abc"}
+
+
+@pytest.mark.parametrize("language", SHELLS)
+def test_the_images_own_directory_is_saved_before_a_kill(pod, tmp_path):
+    saved = f"until [ -e {pod.work}/model/step ]; do sleep 0.05; done"
+    script = f"mkdir model; printf 5 >model/step; {saved}; kill -KILL $PPID"
+    assert pod.launch(script, directory=write_files(tmp_path / "image", {"own": "c"})) == -signal.SIGKILL
+    assert tree(pod.work) == {"model/step": "5"}
+    assert pod.launch("cat model/step", directory=write_files(tmp_path / "again", {"own": "c"})) == 0
+    assert printed(pod) == "5"
+
+
+@pytest.mark.parametrize("language", SHELLS)
+def test_temporary_files_in_the_images_own_directory_do_not_come_back(pod, tmp_path):
+    saved = f"until [ -e {pod.work}/tmp/a/part ] && [ -e {pod.work}/result ]; do sleep 0.05; done"
+    script = f"mkdir -p tmp/a; printf 1 | tee result >tmp/a/part; {saved}; printf 2 >result; rm -r tmp"
+    assert pod.launch(script, directory=write_files(tmp_path / "image", {"own": "c"})) == 0
+    assert (tree(pod.work), (pod.work / "tmp").exists()) == ({"result": "2"}, False)

@@ -1,5 +1,6 @@
 """Each cause gives one message within a minute, and one when it is over. The diagnosis is the real one."""
 
+import asyncio
 import json
 from base64 import b64encode
 from datetime import UTC, datetime, timedelta
@@ -10,6 +11,7 @@ from windlass.api.store_status import StoreStatus
 from windlass.apis.resources import INGRESSES, NODES
 from windlass_backups.names import BACKUPS, REPOSITORIES
 from windlass_diagnosis import examination
+from windlass_notify.jobs import JobEnds
 
 CRASH = {"run-seconds": "1", "exit-code": "3"}
 NOW, DAY = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=1)
@@ -182,10 +184,23 @@ def test_a_job_s_end_is_sent_if_it_asks(notified):
     }
     assert "Cause: The Job failed: container main exited with code 3." in messages["job/bad in default: JobFailed"]
     assert [one["object"]["name"] for one in why(cluster) if one["reason"] == "InvalidAnnotation"] == ["typo"]
+    assert notified.after(30) == {}  # the TTLs take effect
     notified.change_leader()
     notified.add("new")
     assert notified.after(50) == notified.after(0, "new") == {}
     assert len(cluster.get("notificationtargets", "ops")["status"]["jobs"]) == 2
+
+
+def test_a_ttl_does_not_delete_a_job_before_its_message_is_stored(notified, monkeypatch):
+    cluster = notified.start()
+    cluster.advance(5)
+    with monkeypatch.context() as patch:
+        patch.setattr(JobEnds, "_sync", lambda _self: asyncio.Event().wait())
+        cluster.apply(job("brief", "true", ttlSecondsAfterFinished=0))
+        assert notified.after(8) == {}
+    notified.change_leader()
+    assert notified.after(40).keys() == {"job/brief in default: Complete"}
+    assert cluster.list("jobs") == []
 
 
 def test_slow_starts_and_rollouts_give_no_message(notified):

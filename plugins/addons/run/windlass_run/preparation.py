@@ -43,6 +43,7 @@ class Preparation:
     is_followed: bool
     scratch: Path
     report: Report
+    allows_missing_results: bool = False
 
     @cached_property
     def seeds(self) -> Seeds:
@@ -128,6 +129,13 @@ class Preparation:
             found += empty_directories(self.program.directory, self.program.cwd)
         earlier = filter(self.seeds.lacks, found)
         chosen, others = newest_within([seed for seed in earlier if seed.remote not in known], rest)
+        # An unreadable file is no input of a local program either.
+        too_large = [seed.local for seed in others if seed.is_readable()]
+        if too_large and not self.allows_missing_results:
+            raise ConfigError(
+                f"earlier results exceed {limit / 1e6:.1f} MB, so the run would start without {shown(*too_large)}; "
+                f"{advice}. If the run does not need them, move them away, or pass --allow-missing-results"
+            )
         if others:
             paths = shown(*(seed.local for seed in others))
             self.report(f"warning: the run starts without these earlier results: {paths}")
@@ -209,14 +217,15 @@ class Preparation:
             alias=self._alias(),
         )
 
-    async def checked(self, client: Client, namespace: str, launch: Launch, pods: int, *, is_detached: bool) -> Launch:
-        """Return a launch with storage that the namespace can have. Raises ConfigError if its files would be lost."""
+    async def checked(self, client: Client, namespace: str, launch: Launch, pods: int, *, needs_claim: bool) -> Launch:
+        """Return a launch with storage that the namespace can have. Raises ConfigError if its files could be lost."""
         obstacle = await capacity.obstacle(client, namespace, pods, launch.size, self.report)
         if obstacle and not self.options.outputs:
-            if is_detached:
+            if needs_claim:
                 raise ConfigError(
-                    f"a detached run would lose the files that it writes, because it gets no claim: {obstacle}. "
-                    "Fetch or delete finished runs, or stay attached. If you need none of its files, pass --no-launcher"
+                    f"the run could lose the files that it writes, because it gets no claim: {obstacle}. "
+                    "Fetch or delete finished runs, or pass --allow-no-claim and stay attached. "
+                    "If you need none of its files, pass --no-launcher"
                 )
             self.report(f"warning: this run gets no lasting directory: {obstacle}")
             self.report("hint: its files come back only while a command is attached, and a restart loses them")

@@ -33,6 +33,8 @@ class _Shape:
     detach: bool
     dry_run: bool
     no_launcher: bool
+    allow_missing_results: bool
+    allow_no_claim: bool
     quiet: bool
 
     def check(self, words: tuple[str, ...], options: Options) -> None:
@@ -78,6 +80,8 @@ def carry_out(scope: Scope, words: tuple[str, ...], given: dict[str, Any]) -> in
         is_detached=shape.detach,
         is_dry_run=shape.dry_run,
         wants_launcher=not shape.no_launcher,
+        allows_missing_results=shape.allow_missing_results,
+        allows_no_claim=shape.allow_no_claim,
         report=report_problems if shape.quiet else report,
     )
     return new.run()

@@ -95,6 +95,8 @@ def _read_trials(_ctx: click.Context, _param: click.Parameter, text: str | None)
 @click.option("--user", metavar="UID", help="User ID in the pod.  [default: yours, or 1000 for root]")
 @click.option("-q", "--quiet", is_flag=True, help="Print only the program's output, warnings and errors.")
 @click.option("--no-launcher", is_flag=True, help="Start the command directly, in an image without a shell.")
+@click.option("--allow-missing-results", is_flag=True, help="Send only the newest earlier results if not all fit.")
+@click.option("--allow-no-claim", is_flag=True, help="Start even without a claim. A disconnection then loses files.")
 @click.option("--dry-run", is_flag=True, help="Push the image, and print the manifests instead of submitting them.")
 def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
     """Run a script, a module or a command on the cluster.

@@ -50,6 +50,8 @@ class NewRun:
     is_detached: bool
     is_dry_run: bool
     wants_launcher: bool
+    allows_missing_results: bool
+    allows_no_claim: bool
     report: Report
 
     def run(self) -> int:
@@ -75,7 +77,16 @@ class NewRun:
         is_followed = not (self.is_detached or self.is_dry_run or self.is_shell)
         scratch = tempfile.TemporaryDirectory(prefix="windlass-run-", dir=staging_directory())
         directory = Path(stack.enter_context(scratch))
-        preparation = Preparation(self.program, self.options, places, self.trials, is_followed, directory, self.report)
+        preparation = Preparation(
+            self.program,
+            self.options,
+            places,
+            self.trials,
+            is_followed,
+            directory,
+            self.report,
+            self.allows_missing_results,
+        )
         objects = self.objects(
             await preparation.package(client, self.scope.namespace), replace(self.options, output="")
         )
@@ -99,7 +110,8 @@ class NewRun:
         elif is_followed:  # this process may be gone by the time that the pod starts
             launch = replace(launch, checks_image=True)
         await remind(client, self.scope.namespace, places[0].local, self.report)
-        launch = await preparation.checked(client, self.scope.namespace, launch, pods, is_detached=self.is_detached)
+        needs_claim = self.is_detached or not self.allows_no_claim
+        launch = await preparation.checked(client, self.scope.namespace, launch, pods, needs_claim=needs_claim)
         stdin = None
         if is_followed and sys.stdin:
             stdin = Input(STDIN, stack.enter_context(tempfile.TemporaryFile(dir=staging_directory())))  # noqa: SIM115

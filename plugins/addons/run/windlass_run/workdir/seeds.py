@@ -36,6 +36,10 @@ class Seed(NamedTuple):
         """About what it adds to an archive."""
         return END_BYTES + (self.status.st_size if stat.S_ISREG(self.status.st_mode) else 0)
 
+    def is_readable(self) -> bool:
+        """Return whether this user can read it."""
+        return self.local.is_symlink() or os.access(self.local, os.R_OK)
+
 
 def _walk(part: str, remote: str, local: Path) -> Iterator[Seed]:
     """Yield what is in a directory, without following the links in it."""
@@ -98,7 +102,7 @@ def newest_within(seeds: Sequence[Seed], limit_bytes: int) -> tuple[list[Seed], 
     chosen = []
     others = []
     for seed in sorted(seeds, key=lambda seed: -seed.status.st_mtime_ns):
-        if seed.size <= limit_bytes and (seed.local.is_symlink() or os.access(seed.local, os.R_OK)):
+        if seed.size <= limit_bytes and seed.is_readable():
             chosen.append(seed)
             limit_bytes -= seed.size
         else:

@@ -196,7 +196,7 @@ def test_only_fetched_runs_make_way_under_a_quota_and_only_if_that_helps(lab, mo
     assert (remaining, len(reports)) == (["a-unfetched", "b-kept", "d-fetched"], 1)
 
 
-def test_only_an_attached_run_starts_without_a_claim(lab, tmp_path):
+def test_a_run_starts_without_a_claim_only_if_it_may(lab, tmp_path):
     metadata = {"name": "q", "namespace": lab.namespace}
     spec = {"hard": {"persistentvolumeclaims": "0"}}
     lab.cluster.apply({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": spec})
@@ -204,6 +204,6 @@ def test_only_an_attached_run_starts_without_a_claim(lab, tmp_path):
     preparation = Preparation(Program(tmp_path, None), Options(), [], (), True, tmp_path, print)
     launch = Launch(places=[], storage=Storage.CLAIM, size="1Mi")
     check = partial(preparation.checked, namespace=lab.namespace, launch=launch, pods=1)
-    assert lab.cluster.run(partial(check, is_detached=False)).storage is Storage.POD
-    with pytest.raises(ConfigError, match=r"would lose the files.*quota of persistentvolumeclaims.*--no-launcher"):
-        lab.cluster.run(partial(check, is_detached=True))
+    assert lab.cluster.run(partial(check, needs_claim=False)).storage is Storage.POD
+    with pytest.raises(ConfigError, match=r"could lose the files.*quota of persistentvolumeclaims.*--allow-no-claim"):
+        lab.cluster.run(partial(check, needs_claim=True))

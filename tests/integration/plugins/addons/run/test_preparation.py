@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from tests.support.python_images import write_files
+from windlass import ConfigError
 from windlass_images.programs.unsent import describe_unsent
 from windlass_images.public import Program
 from windlass_run.options import Options, Volume
@@ -56,3 +57,18 @@ def test_what_git_ignores_is_named_unless_it_is_sent(home):
     sent = {"res", "res/earlier"}
     assert tracked_but_unsent(home, sent, ()) == [home / "logic.txt"]
     assert ignored_and_unsent(home, sent, ()) == [home / "build", home / "res/added"]
+
+
+async def test_a_run_starts_without_an_earlier_result_only_if_it_may(home, tmp_path):
+    write_files(home, {"out/checkpoint": "x" * 700_000, "out/step": "5"})
+    program = Program.of_command(home, ["true"], has_image=True)
+    options = Options(image="i", output="out")
+    reports = []
+    preparation = Preparation(program, options, places_of(program, options), (), False, tmp_path, reports.append)
+    with pytest.raises(ConfigError, match=r"without out/checkpoint; stay attached.*--allow-missing-results"):
+        await preparation.package(None, "")
+
+    preparation.allows_missing_results = True
+    await preparation.package(None, "")
+    assert reports[0] == "warning: the run starts without these earlier results: out/checkpoint"
+    assert list(preparation.seeds.sent) == [str(home / "out/step")]

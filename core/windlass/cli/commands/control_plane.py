@@ -20,7 +20,7 @@ from windlass.cli.local import api_access
 from windlass.cli.local.api import REPORTS, ApiConnection, admin_context
 from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, LOOPBACK, LocalCluster, changed_options
 from windlass.cli.local.command_lines import arguments
-from windlass.cli.local.config_changes import note_config_changes
+from windlass.cli.local.config_changes import check_backups_kept, note_config_changes
 from windlass.cli.local.control_plane import (
     GRACE_SECONDS,
     ROLLBACK_GRACE_SECONDS,
@@ -226,6 +226,7 @@ def _plan(context: click.Context, known: LocalCluster | None) -> LocalCluster:
     plugins = load_checked_plugins(context.params["config_path"])
     warn_about_plugins(plugins)
     cluster = _with_options(known or _default_cluster(), with_file_choices(context))
+    check_backups_kept(known, cluster.config)
     check_store_url(plugins, cluster.store)
     if cluster.has_member:
         raise ConfigError(needs_full_install("`--store zookeeper`, unlike zookeeper://HOST:PORT,"))

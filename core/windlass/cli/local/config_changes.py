@@ -20,6 +20,7 @@ from windlass.files import write_atomically
 
 RECORD = "config-keys"
 """A file in `run`, where the suffix .json is reserved for processes."""
+BACKUPS = "plugins.config.windlass-stores.backup"
 PLURAL_FIELDS = {"cluster_cidr": "cluster_cidrs", "service_cidr": "service_cidrs"}
 
 
@@ -30,6 +31,23 @@ class Outline:
     path: str
     keys: list[str]
     labels: list[str]
+
+
+def check_backups_kept(known: LocalCluster | None, config: str) -> None:
+    """Raise ConfigError if the file `config` would end the scheduled backups of the file that it replaces."""
+    if known is None or not known.config or config in ("", known.config):
+        return
+    # Not the record: deleting the section from the previous file is the way to end them.
+    if _schedules_backups(known.config) and not _schedules_backups(config):
+        raise ConfigError(
+            f"{config} would replace {known.config}, and so end the scheduled backups; "
+            f"copy the section [{BACKUPS}] to the new file, or delete it from the previous one"
+        )
+
+
+def _schedules_backups(path: str) -> bool:
+    outline = _read_outline(path)
+    return outline is not None and f"{BACKUPS}.directory" in outline.keys
 
 
 def note_config_changes(known: LocalCluster | None, cluster: LocalCluster, data_dir: DataDir) -> None:

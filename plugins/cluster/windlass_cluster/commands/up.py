@@ -14,7 +14,7 @@ from click.core import ParameterSource
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.cluster import CHANGEABLE_BY_RESTART, LOOPBACK, SERVICE_CIDR, changed_options
-from windlass.cli.local.config_changes import note_config_changes
+from windlass.cli.local.config_changes import check_backups_kept, note_config_changes
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.options import check_address, check_store_url, with_file_choices
@@ -345,6 +345,7 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
     config_path = context.params["config_path"]
     data_dir = context.params["data_dir"]
     config = str(config_path.resolve()) if config_path else ""
+    check_backups_kept(known, config)
     options = with_file_choices(context)
     if options["no_ingress"]:
         if context.get_parameter_source("ingress") is ParameterSource.COMMANDLINE:

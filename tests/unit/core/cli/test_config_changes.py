@@ -1,11 +1,15 @@
 """The warnings about settings that a configuration file no longer has."""
 
 import pytest
+from click.testing import CliRunner
 
+from windlass import ConfigError
+from windlass.cli.commands import control_plane
 from windlass.cli.local.cluster import LocalCluster
 from windlass.cli.local.command_lines import CLUSTER_CHOICES
-from windlass.cli.local.config_changes import RECORD, note_config_changes
+from windlass.cli.local.config_changes import RECORD, check_backups_kept, note_config_changes
 from windlass.cli.local.datadir import DataDir
+from windlass_cluster.commands import up as whole_up
 
 AUDIT = '[plugins.config.windlass-audit]\npath = "/private/audit.log"\n'
 
@@ -75,3 +79,32 @@ def test_removed_labels_are_reported(start):
     start("a.toml", 'hostagent.node_labels = "zone=a,disk=ssd"')
     assert "label node NAME disk-`" in start("a.toml", 'hostagent.node_labels = "zone=b"')
     assert "label node NAME zone-`" in start("b.toml", "")
+
+
+BACKUPS = '[plugins.config.windlass-stores.backup]\ndirectory = "/mnt/backups"\n'
+
+
+def cluster_with(path, text):
+    path.write_text(text)
+    return LocalCluster("sqlite", "", 6443, "one", "127.0.0.1", "10.244.0.0/16", config=str(path))
+
+
+@pytest.mark.parametrize("command", [control_plane.up, whole_up.up])
+def test_another_file_cannot_end_the_scheduled_backups(tmp_path, command):
+    data_dir = DataDir(tmp_path / "data")
+    data_dir.prepare()
+    known = cluster_with(tmp_path / "a.toml", BACKUPS)
+    known.save(data_dir)
+    other = tmp_path / "b.toml"
+    other.write_text('[plugins]\nblocked = ["windlass-hostagent"]\n')
+    # The unknown store is checked later, and keeps a regression from starting a cluster.
+    arguments = ["--data-dir", str(data_dir.root), "--config", str(other), "--store", "unknown://"]
+    with pytest.raises(ConfigError, match="end the scheduled backups; copy the section"):
+        CliRunner().invoke(command, arguments, catch_exceptions=False)
+    assert LocalCluster.load(data_dir).config == known.config
+
+
+@pytest.mark.parametrize(("previous", "text"), [(BACKUPS, BACKUPS + AUDIT), (AUDIT, "")])
+def test_another_file_is_accepted_if_it_ends_no_backups(tmp_path, previous, text):
+    known = cluster_with(tmp_path / "a.toml", previous)
+    assert check_backups_kept(known, cluster_with(tmp_path / "b.toml", text).config) is None

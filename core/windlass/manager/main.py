@@ -119,12 +119,6 @@ def warn_about_missing_controllers(plugins: PluginManager) -> None:
             log.warning("essential_controller_off", controller=name, hint=hint)
 
 
-def _machine_clock() -> Clock:
-    """Return a clock with the gaps that this machine's API server records."""
-    data_dir = os.environ.get("WINDLASS_DATA_DIR")
-    return RecordedClock(Path(data_dir)) if data_dir else SystemClock()
-
-
 def _plugins_config(options: ManagerOptions) -> PluginsConfig:
     """Read the configuration file; `--cluster-cidr` overrides the controllers' `cluster_cidrs`."""
     config = load_config(options.config).plugins
@@ -174,7 +168,7 @@ async def _follow_root_ca(manager: Manager, kubeconfig: Path, clock: Clock) -> N
         await clock.sleep(RELOAD_SECONDS)
 
 
-async def run_until_signal(options: ManagerOptions) -> None:
+async def run_until_signal(options: ManagerOptions, data_dir: Path) -> None:
     """Run the manager until TERM or INT; the Lease is released on exit."""
     asyncio.get_running_loop().set_default_executor(SeparatingExecutor())
     transport = load_kubeconfig(options.kubeconfig)
@@ -182,7 +176,7 @@ async def run_until_signal(options: ManagerOptions) -> None:
     plugins = PluginManager(_plugins_config(options))
     with seldom_collecting():
         plugins.load()
-        manager = build_manager(options, client, plugins, _machine_clock())
+        manager = build_manager(options, client, plugins, RecordedClock(data_dir))
     warn_about_missing_controllers(plugins)
     if options.identity_file is not None:
         manager.elector.succeed(take_over(options.identity_file, manager.elector.identity))
@@ -206,8 +200,11 @@ async def run_until_signal(options: ManagerOptions) -> None:
         log.info("manager_stopped")
 
 
-def run_manager(options: ManagerOptions) -> None:
-    """Run the manager in this process until a signal. Raises ConfigError when it cannot start."""
+def run_manager(options: ManagerOptions, data_dir: Path) -> None:
+    """Run the manager in this process until a signal. Raises ConfigError when it cannot start.
+
+    `data_dir` is where this machine's API server records the gaps of the clock.
+    """
     raise_open_files_limit()
     with asyncio.Runner(loop_factory=new_event_loop) as runner:
-        runner.run(run_until_signal(options))
+        runner.run(run_until_signal(options, data_dir))

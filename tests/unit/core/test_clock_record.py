@@ -2,9 +2,13 @@
 
 import asyncio
 from datetime import UTC, datetime, timedelta
+from unittest.mock import Mock
 
 import pytest
+from click.testing import CliRunner
 
+from windlass import ConfigError
+from windlass.cli.commands.servers.manager import manager
 from windlass.clock import Ages, expiry_time, gaps_of, rfc3339
 from windlass.clock_record import FILE, SAVE_SECONDS, RecordedClock
 from windlass.testing.clock import FakeClock
@@ -106,3 +110,21 @@ async def test_the_file_is_kept_current(tmp_path):
         await saves.get()
         task.cancel()
     assert age(RecordedClock(tmp_path, FakeClock(at(15 * DAY))), 0) == SAVE_SECONDS
+
+
+def test_a_manager_that_is_started_by_hand_knows_the_gaps_of_the_default_data_directory(tmp_path, monkeypatch):
+    monkeypatch.delenv("WINDLASS_DATA_DIR", raising=False)
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    stopped_at = datetime.now(UTC) - timedelta(days=15)
+    RecordedClock(tmp_path / "windlass", FakeClock(stopped_at)).save()
+    for name in ("load_kubeconfig", "PluginManager", "raise_open_files_limit"):
+        monkeypatch.setattr(f"windlass.manager.main.{name}", Mock())
+    monkeypatch.setattr("windlass.logs.configure_logging", Mock())
+    monkeypatch.setattr("windlass.cli.commands.servers.manager.use_one_heap", Mock())
+    build = Mock(side_effect=ConfigError("stop here"))
+    monkeypatch.setattr("windlass.manager.main.build_manager", build)
+    with pytest.raises(ConfigError, match="stop here"):
+        CliRunner().invoke(manager, ["--kubeconfig", str(tmp_path / "kubeconfig")], catch_exceptions=False)
+    clock = build.call_args.args[-1]
+    assert Ages(clock).of("key")(rfc3339(stopped_at)) < HOUR

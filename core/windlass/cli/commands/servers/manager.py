@@ -5,6 +5,7 @@ from pathlib import Path
 
 import click
 
+from windlass.cli.local.datadir import default_data_dir
 from windlass.cli.options import FILE, config_option, log_level_option
 from windlass.gc_tuning import importing_for_life, use_one_heap
 
@@ -92,5 +93,6 @@ def manager(  # noqa: PLR0913 - one per option
             timing=ElectionTiming.of_lease(lease_seconds),
             identity_file=identity_file,
             cluster_cidrs=cluster_cidr,
-        )
+        ),
+        default_data_dir(),
     )

@@ -8,6 +8,7 @@ from windlass_compose.markers import ATTEMPT, NOT_RETRIED, RESTART_LIMITS, REVIS
 from windlass_compose.rollouts.pods import has_condition
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command
+from windlass_compose.translation.inputs import Edition
 from windlass_compose.translation.succession import predecessors
 
 CONDITIONS = {"none": "no", "any": "always"}
@@ -32,11 +33,20 @@ def add_restart_limit(draft: Draft) -> None:
         if draft.is_one_off:
             draft.warn(key, "the service runs to completion, so it is not restarted")
     elif draft.is_global:
-        if draft.source.get("restart") or draft.section("deploy", "restart_policy"):
-            draft.warn(key, "a service with `deploy.mode: global` is restarted after every exit")
+        _check_global(draft, key)
     elif not draft.is_one_off:
         limit = (attempts or UNLIMITED) if policy == "on-failure" or _is_server(draft) else 0
         draft.annotations[RESTART_LIMITS] = f"{draft.object_name}={limit}"
+
+
+def _check_global(draft: Draft, key: str) -> None:
+    """Reject work that must not be repeated, unless it is deployed and unchanged. A DaemonSet obeys no policy."""
+    text = "a service with `deploy.mode: global` is restarted after every exit"
+    may_be_unchanged = draft.edition < Edition.V0_7 or draft.project.facts.is_preliminary
+    if _declares_no_restart(draft) and not may_be_unchanged:
+        draft.reject(key, f"{text}; remove that mode to run it once, as Docker Compose does, or remove this key")
+    elif draft.source.get("restart") or draft.section("deploy", "restart_policy"):
+        draft.warn(key, text)
 
 
 def restart_annotations(draft: Draft, workload: Obj) -> dict[str, str]:

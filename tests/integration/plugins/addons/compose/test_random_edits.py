@@ -45,6 +45,8 @@ def services_for(choices):
     for number, (name, chosen) in enumerate(choices.items()):
         service = {key: chosen[key] for key in list(CHOICES)[:6] if chosen.get(key)}
         service["deploy"] = DEPLOY.get(chosen.get("shape"), {})
+        if (chosen.get("shape"), chosen.get("restart")) == ("global", "no"):
+            del service["restart"]
         if chosen.get("shape") == "host port":
             service["ports"] = [{"target": 80, "published": 8000 + number, "mode": "host"}]
         elif chosen.get("shape") == "large" and name == "a":

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 from weakref import WeakValueDictionary
 
 from windlass import AlreadyExistsError, ForbiddenError, NotFoundError, Obj, VolumeDriverError
@@ -22,6 +22,7 @@ from windlass.plugin.interfaces.volume_secrets import using_secret
 from windlass.plugin.isolation.volume_errors import UnknownOutcomeError
 from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.dispatch import reconcile_concurrently
+from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
 from windlass_hostagent.driver_threads import own_threads
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.grants import describe_writer, find_writer
@@ -43,7 +44,7 @@ from windlass_hostagent.provisioning.plan import (
 )
 from windlass_hostagent.provisioning.snapshots import NodeSnapshots
 from windlass_kinds.core.v1.volumes.access_modes import storage_class_of
-from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE
+from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE, is_claimed_by
 from windlass_kinds.rules.remote_volumes import is_remote, remote_class_of
 from windlass_kinds.rules.volume_matching import claim_ref
@@ -98,6 +99,8 @@ class Provisioner:
         self._calls = OwnedCalls(node.client, node.clock)
         self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._written = "0"
+        self._withdrawn: set[str] = set()
+        """The volumes whose request was withdrawn for a writer of the source, until their copy is deleted."""
         self._queue = WorkQueue(node.clock, base_delay_seconds=FIRST_RETRY_SECONDS)
         self._claims = Informer(
             node.client, PERSISTENTVOLUMECLAIMS, clock=node.clock, field_selector=f"{SELECTED_NODE}={self._name}"
@@ -110,6 +113,7 @@ class Provisioner:
         )
         self._snapshots = NodeSnapshots(node.client, node.clock, provisioners, self._volume_with_handle)
         self._contents.on_event(lambda _type, old, new: self._queue.add(SNAPSHOT + key_of(new or old or {})))
+        self._claims.on_event(self._note_withdrawal)
         self._claims.on_event(lambda _type, old, new: self._queue.add(CLAIM + key_of(new or old or {})))
         self._volumes.on_event(lambda _type, old, new: self._queue.add(VOLUME + key_of(new or old or {})))
 
@@ -124,6 +128,14 @@ class Provisioner:
             await self._claims.wait_synced()
             self._queue.add(MAKING)
             await reconcile_concurrently(self._queue, self._reconcile_in_turn, controller="node-provisioner")
+
+    def _note_withdrawal(self, _type: object, old: Obj | None, new: Obj | None) -> None:
+        if old is None:
+            return
+        if new is None:
+            self._withdrawn.discard(volume_name(old))
+        elif STORAGE_PROVISIONER in annotations_of(old) and STORAGE_PROVISIONER not in annotations_of(new):
+            self._withdrawn.add(volume_name(old))
 
     async def _reconcile_in_turn(self, key: str) -> float | None:
         """Limit the work for each class separately, so that a server that hangs delays no other class."""
@@ -209,10 +221,11 @@ class Provisioner:
             content = find_content(claim, self._volumes.list(), self._contents.list())
             secret = await self._calls.contexts.secret_of(storage_class)
             await asyncio.to_thread(self._intents.begin, volume_name(claim), claim, storage_class)
+            request = volume_request(claim, storage_class, content)
             with using_secret(secret):
-                created = await self._create(
-                    provisioner, claim, volume_request(claim, storage_class, content), content.origin
-                )
+                created = await self._create(provisioner, claim, request, content.origin)
+                if request.source is not None and request.name in self._withdrawn:
+                    await self._discard_clone(provisioner, claim, storage_class, created)
         except (VolumeDriverError, NotFoundError) as error:
             text = f'failed to provision volume with StorageClass "{class_name}": {error}'
             self._recorder.event(claim, "Warning", "ProvisioningFailed", text)
@@ -236,6 +249,16 @@ class Provisioner:
         except VolumeDriverError:
             await asyncio.to_thread(self._intents.end, volume_name(claim))
             raise
+
+    async def _discard_clone(
+        self, provisioner: VolumeProvisioner, claim: Obj, storage_class: Obj, created: CreatedVolume
+    ) -> NoReturn:
+        """Delete a copy that may mix files of different moments, and raise VolumeDriverError."""
+        volume = persistent_volume(claim, storage_class, created, self._name)
+        await call_driver(provisioner.delete_volume(volume), PROVISION_SECONDS)
+        self._withdrawn.discard(volume_name(claim))
+        await asyncio.to_thread(self._intents.end, volume_name(claim))
+        raise VolumeDriverError("a pod began to use the source during the copy, which is discarded", reason="Aborted")
 
     async def _create_persistent_volume(self, claim: Obj, storage_class: Obj, created: CreatedVolume) -> bool:
         """Create the PersistentVolume of a provisioned volume. Return whether it is new."""

@@ -2,6 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, TypeVarTuple
 
 from windlass import NotFoundError, Obj
@@ -10,6 +11,7 @@ from windlass.apis.resources import (
     NODES,
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
+    PODS,
     STORAGECLASSES,
     VOLUMESNAPSHOTCONTENTS,
     VOLUMESNAPSHOTS,
@@ -20,9 +22,10 @@ from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.objects import annotations_of, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.persistentvolume.placement import snapshot_key, source_of_content
+from windlass_controllers.persistentvolume.placement import awaited_sources, snapshot_key, source_of_content
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 from windlass_controllers.persistentvolume.steps import Step, StepEvent, class_key, phase_of
+from windlass_controllers.persistentvolume.writers import written_claims
 from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     MADE_BY_NODE,
@@ -41,6 +44,7 @@ WAITING = "waiting:"
 CLAIM_INDEX = "claim"
 WAITING_INDEX = "waiting"
 COPY_INDEX = "copy"
+CLONE_INDEX = "awaited clone"
 PROVISIONER_INDEX = "maker"
 NO_CLASS_KEY = "no class"
 REPORT_AGAIN_SECONDS = 900.0
@@ -98,9 +102,11 @@ class PersistentVolumeBinder(KeyedController):
         self._nodes = informers.informer(NODES)
         self._snapshots = informers.informer(VOLUMESNAPSHOTS)
         self._contents = informers.informer(VOLUMESNAPSHOTCONTENTS)
+        self._pods = informers.informer(PODS)
         self._volumes.add_index(CLAIM_INDEX, _volume_index)
         self._claims.add_index(WAITING_INDEX, _waiting_index)
         self._claims.add_index(COPY_INDEX, lambda claim: [key for key in source_of_content(claim)[1:] if key])
+        self._claims.add_index(CLONE_INDEX, partial(awaited_sources, "PersistentVolumeClaim"))
         self._contents.add_index(COPY_INDEX, lambda content: [snapshot_key(content)])
         self._nodes.add_index(PROVISIONER_INDEX, _provisioners)
         self._written = {
@@ -117,6 +123,7 @@ class PersistentVolumeBinder(KeyedController):
             provisioner_nodes=_metered(lambda provisioner: self._nodes.by_index(PROVISIONER_INDEX, provisioner)),
             origin=_metered(self._origin),
             snapshot_content=_metered(self._snapshot_content),
+            source_writer=_metered(self._source_writer),
         )
         self._lookups.append(self._nodes)
         self.loop.feed(self._claims, self._keys_of_claim)
@@ -124,8 +131,12 @@ class PersistentVolumeBinder(KeyedController):
         self.loop.feed(self._classes, self._keys_of_class, optional=True)
         self.loop.feed(self._snapshots, lambda snapshot: self._keys_of_copies(*own_key(snapshot)), optional=True)
         self.loop.feed(self._contents, lambda content: self._keys_of_copies(snapshot_key(content)), optional=True)
+        self.loop.feed(self._pods, self._keys_of_pod, among=self._claims.index_values(CLONE_INDEX), optional=True)
 
     # -- keys to enqueue
+
+    def _keys_of_pod(self, pod: Obj) -> list[str]:
+        return [key for source in written_claims(pod) for key in self._keys_of_copies(source)]
 
     def _keys_of_claim(self, claim: Obj) -> list[str]:
         (key,) = own_key(claim)
@@ -182,6 +193,12 @@ class PersistentVolumeBinder(KeyedController):
             return None
         volume = self._volumes.get("", source["spec"]["volumeName"])
         return None if volume is None else annotations_of(volume).get(MADE_BY_NODE, "")
+
+    def _source_writer(self, claim: Mapping[str, Any]) -> str:
+        """Return the name of a pod that can write to the claim that a claim clones, or ''."""
+        kind, key = source_of_content(claim)
+        pods = self._pods.list(claim["metadata"]["namespace"]) if kind == "PersistentVolumeClaim" else ()
+        return min((str(pod["metadata"]["name"]) for pod in pods if key in written_claims(pod)), default="")
 
     # -- one step
 

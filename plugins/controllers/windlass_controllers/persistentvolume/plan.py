@@ -46,6 +46,7 @@ from windlass_kinds.objects.volumes import (
 )
 
 BETA_PROVISIONER = "volume.beta.kubernetes.io/storage-provisioner"
+REMOTE_PROVISIONER = "windlass.dev/remote"
 NO_CLASS = StepEvent("FailedBinding", "no persistent volumes available for this claim and no storage class is set")
 WAITS = StepEvent("WaitForFirstConsumer", "waiting for first consumer to be created before binding")
 NO_CONTENT = StepEvent(
@@ -60,7 +61,7 @@ class View:
 
     `provisioner_nodes` are the nodes on which a provisioner creates volumes. An external provisioner has none. `origin`
     is the only node that has the claim's data source: '' for any node, None while the source is unavailable.
-    `snapshot_content` is that source if it is a snapshot.
+    `snapshot_content` is that source if it is a snapshot. `source_writer` names a pod that can write to it, or is ''.
     """
 
     volume: Callable[[str], Obj | None]
@@ -71,6 +72,7 @@ class View:
     provisioner_nodes: Callable[[str], Iterable[Obj]] = lambda _provisioner: ()
     origin: Callable[[Mapping[str, Any]], str | None] = lambda _claim: ""
     snapshot_content: Callable[[Mapping[str, Any]], Obj | None] = lambda _claim: None
+    source_writer: Callable[[Mapping[str, Any]], str] = lambda _claim: ""
 
 
 def plan_claim(claim: Obj, view: View, now: str) -> Step:
@@ -153,6 +155,9 @@ def _request_provisioning(claim: Obj, name: str, storage_class: Obj | None, view
         if RESTORED_CONTENT in annotations_of(claim):  # or the node would restore an earlier snapshot of that name
             return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, {RESTORED_CONTENT: None}), event=NO_CONTENT)
         return claim_phase(claim, "Pending", NO_CONTENT)
+    writer = view.source_writer(claim) if provisioner == REMOTE_PROVISIONER else ""
+    if writer:
+        return _wait_for_writer(claim, writer)
     selected = annotations_of(claim).get(SELECTED_NODE)
     if origin or not selected:
         node = origin or choose_node(claim, storage_class, view.provisioner_nodes(provisioner))
@@ -169,6 +174,19 @@ def _request_provisioning(claim: Obj, name: str, storage_class: Obj | None, view
         requested[RESTORED_CONTENT] = content["metadata"]["name"]
     if any(annotations_of(claim).get(key) != value for key, value in requested.items()):
         return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, requested), event=event)
+    return claim_phase(claim, "Pending", event)
+
+
+def _wait_for_writer(claim: Obj, pod: str) -> Step:
+    """Hold back a clone that is copied file by file, by a node that cannot pause the pods of the others.
+
+    A request that was already made is withdrawn, so that the node discards its copy.
+    """
+    text = f"pod {pod} can write to the claim in dataSource, so a clone could be inconsistent; stop that pod"
+    event = StepEvent("ProvisioningFailed", text, "Warning")
+    if STORAGE_PROVISIONER in annotations_of(claim):
+        withdrawn = with_annotations(claim, {STORAGE_PROVISIONER: None, BETA_PROVISIONER: None})
+        return Step(PERSISTENTVOLUMECLAIMS, withdrawn, event=event)
     return claim_phase(claim, "Pending", event)
 
 

@@ -2,10 +2,12 @@
 
 import os
 import tarfile
+from dataclasses import replace
 
 from tests.support.saved_images import Saved, docker_archive, entry, folder, layer
 from windlass.plugin.interfaces.runtime import ContainerState, Mount
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS
+from windlass.testing.dockerd import busybox_layer
 
 
 class ComposeFeatures:
@@ -69,3 +71,19 @@ class ComposeFeatures:
             assert "100 200" in printed
         else:
             assert (await driver.status()).name == "containerd"
+
+
+class UnsetsVariables:
+    """A mixin for a `RuntimeConformance` whose runtime can remove an image's variables."""
+
+    async def test_an_unset_variable_of_the_image_is_missing(self, driver, tmp_path):
+        image = Saved([busybox_layer()], ["variables:1"], {"Env": ["PATH=/bin", "A=image", "B=image", "C=image"]})
+        (tmp_path / "image.tar").write_bytes(docker_archive(image))
+        await driver.import_images(str(tmp_path / "image.tar"))
+        config = self.container('echo "${A-unset} $B $C"', env={"B": "own"}, unset_env=["A", "B"])
+        try:
+            async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+                container_id = await self.run(driver, sandbox_id, replace(config, image="variables:1"))
+                assert (await self.output_of(driver, container_id)).split() == ["unset", "own", "image"]
+        finally:
+            await driver.remove_image("variables:1")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cdi import CdiOnRuntime
-from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.compose_runtimes import ComposeFeatures, UnsetsVariables
 from tests.support.disk_use import MeasuresDiskUse
 from tests.support.early_attach import AttachesBeforeStart
 from tests.support.saved_images import Saved, docker_archive, entry, layer
@@ -44,7 +44,15 @@ def shim_of(dockerd, container_id):
 
 
 @without("test_root_of_a_user_namespace", "test_another_user_of_a_user_namespace")
-class TestDocker(AttachesBeforeStart, ComposeFeatures, MeasuresDiskUse, SlowReaders, CdiOnRuntime, RuntimeConformance):
+class TestDocker(
+    AttachesBeforeStart,
+    ComposeFeatures,
+    UnsetsVariables,
+    MeasuresDiskUse,
+    SlowReaders,
+    CdiOnRuntime,
+    RuntimeConformance,
+):
     follows_runc = True
 
     @pytest.fixture

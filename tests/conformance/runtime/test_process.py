@@ -6,7 +6,7 @@ import tarfile
 import pytest
 
 from tests.support.cdi import CdiOnRuntime
-from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.compose_runtimes import ComposeFeatures, UnsetsVariables
 from tests.support.disk_use import MeasuresDiskUse
 from tests.support.early_attach import AttachesBeforeStart
 from tests.support.slow_readers import SlowReaders
@@ -22,7 +22,13 @@ from windlass_runtime.process.driver import build
 @pytest.mark.root
 @pytest.mark.busybox
 class TestIsolated(
-    AttachesBeforeStart, ComposeFeatures, MeasuresDiskUse, SlowReaders, CdiOnRuntime, RuntimeConformance
+    AttachesBeforeStart,
+    ComposeFeatures,
+    UnsetsVariables,
+    MeasuresDiskUse,
+    SlowReaders,
+    CdiOnRuntime,
+    RuntimeConformance,
 ):
     follows_runc = True
 

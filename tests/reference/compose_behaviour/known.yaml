@@ -25,5 +25,3 @@ Limits:
     networks/port-of-a-stopped-project: {2: exit 1}
   An external network that does not exist:
     networks/missing-external: {1: exit 0}
-  A variable of the image without a value in the file:
-    process/unset-variable-of-image: {3: "app:image\napp:start"}

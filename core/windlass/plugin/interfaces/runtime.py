@@ -157,6 +157,7 @@ class ContainerConfig:
     - `allows_readonly_submounts`: a runtime that makes all read-only mounts recursive by default, as Docker does, may
       do so.
     - `selinux_options`: as for the sandbox. If it is empty, the container has the sandbox's label.
+    - `unset_env`: variables of the image that the container does not get. One that is also in `env` has that value.
     """
 
     name: str
@@ -195,6 +196,7 @@ class ContainerConfig:
     oom_group: bool = False
     allows_readonly_submounts: bool = False
     selinux_options: Mapping[str, str] = field(default_factory=dict)
+    unset_env: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -38,6 +38,7 @@ from windlass_hostagent.pods.steps.volumes import container_devices, container_m
 CONFIG_ERROR = "CreateContainerConfigError"
 SERVICES_SECONDS = 5.0
 STOP_SIGNAL = "windlass.dev/stop-signal"
+UNSET_ENV = "windlass.dev/unset-env"
 
 
 async def resolve_env(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[str]) -> dict[str, str]:
@@ -98,6 +99,7 @@ def container_config(
         args=args,
         working_dir=spec.get("workingDir") or "",
         env=env,
+        unset_env=unset_variables(pod, spec["name"]),
         labels={
             **pod_labels(pod, context.node_name),
             LABEL_CONTAINER: spec["name"],
@@ -125,6 +127,12 @@ def _stop_signal(pod: Obj, container: str) -> str:
     """Return the annotation's `CONTAINER=SIGNAL` for a container, or else the signal that it has for all, or ''."""
     signals = dict(entry.rpartition("=")[::2] for entry in annotations_of(pod).get(STOP_SIGNAL, "").split())
     return signals.get(container) or signals.get("", "")
+
+
+def unset_variables(pod: Obj, container: str) -> tuple[str, ...]:
+    """Return the names in the annotation's entries `CONTAINER=NAME` for a container."""
+    entries = (entry.split("=") for entry in annotations_of(pod).get(UNSET_ENV, "").split())
+    return tuple(name for *owner, name in entries if owner == [container] and name)
 
 
 def _runs_to_completion(pod: Obj, spec: Obj, *, complete_jobs: bool) -> bool:

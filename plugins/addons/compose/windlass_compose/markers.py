@@ -143,6 +143,7 @@ container that has no restarts left stays `Running` and unready.
 UNLIMITED = "unlimited"
 STOP_SIGNAL = "windlass.dev/stop-signal"
 ULIMITS = "windlass.dev/ulimits"
+UNSET_ENV = "windlass.dev/unset-env"
 SELINUX_RELABEL = "windlass.dev/selinux-relabel"
 IMAGE_IDS = "windlass.dev/image-ids"
 """On a Pod: `IMAGE=sha256:HEX`.

@@ -335,9 +335,11 @@ def container_body(config: ContainerConfig, place: Place) -> dict[str, Any]:
     }
     if config.oom_group:
         labels[OOM_GROUP] = "true"
+    assigned = [f"{key}={value}" for key, value in config.env.items()]
+    unset = [name for name in config.unset_env if name not in config.env]  # Docker removes a name without a value
     body: dict[str, Any] = {
         "Image": config.image,
-        "Env": [f"{key}={value}" for key, value in config.env.items()],
+        "Env": [*assigned, *unset],
         "Labels": labels,
         "OpenStdin": config.stdin,
         "StdinOnce": config.stdin and config.stdin_once,

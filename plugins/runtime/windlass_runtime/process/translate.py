@@ -170,6 +170,7 @@ def container_record(
     if not settings.isolated:
         _check_unisolated(config, image)
     image_env = dict(entry.partition("=")[::2] for entry in defaults.get("Env") or ())
+    inherited = {name: value for name, value in image_env.items() if name not in config.unset_env}
     security = _security(config) if settings.isolated else {"capabilities": [], "device_rules": [], "seccomp": ""}
     host_shm = "/dev/shm"  # noqa: S108 - the host's own, for pods that share its IPC namespace
     return {
@@ -183,7 +184,7 @@ def container_record(
         "image_id": image.id,
         "image_ref": image.reference,
         "argv": argv,
-        "env": {**image_env, **config.env},
+        "env": {**inherited, **config.env},
         "working_dir": config.working_dir or defaults.get("WorkingDir") or "/",
         "image_volumes": _image_volumes(config, defaults),
         "user": config.user or defaults.get("User") or "",

@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 
 from windlass import Obj
 from windlass.objects import parse_duration
-from windlass_compose.markers import STOP_SIGNAL
+from windlass_compose.markers import STOP_SIGNAL, UNSET_ENV
 from windlass_compose.translation.drafts import Draft
+from windlass_compose.translation.inputs import Edition
 from windlass_compose.translation.security import set_user
 from windlass_compose.translation.storage.files import add_secret
 
@@ -43,6 +44,7 @@ def add_process(draft: Draft, built_image: str) -> None:
     container["imagePullPolicy"] = "IfNotPresent" if built_image else _pull_policy(draft)
     _set_command(draft)
     container.update(_environment(draft, draft.section("environment")))
+    _unset_variables(draft, draft.object_name, draft.section("environment"))
     for key, field in (("working_dir", "workingDir"), ("stdin_open", "stdin"), ("tty", "tty")):
         if source.get(key):
             container[field] = source[key]
@@ -90,6 +92,14 @@ def _environment(draft: Draft, variables: Mapping[str, str | None]) -> Obj:
     return {"env": [{"name": name, "valueFrom": reference} for name, reference in references.items()]}
 
 
+def _unset_variables(draft: Draft, container: str, variables: Mapping[str, str | None]) -> None:
+    """Remove the variables without a value from those of the image, which no field of a pod can do."""
+    names = sorted(name for name, value in variables.items() if value is None and _SECRET_KEY.fullmatch(name))
+    if names and draft.edition >= Edition.V0_7:
+        earlier = draft.annotations.get(UNSET_ENV, "").split()
+        draft.annotations[UNSET_ENV] = " ".join([*earlier, *(f"{container}={name}" for name in names)])
+
+
 def add_lifecycle(draft: Draft) -> None:
     """Add the hooks and the way of stopping. Call it once the mounts and `stops_first` are known."""
     for number, step in enumerate(draft.source.get("pre_start") or (), start=1):
@@ -129,7 +139,9 @@ def _init_container(draft: Draft, name: str, step: Obj) -> Obj:
     container["name"] = name
     container["securityContext"] = {"privileged": True} if step.get("privileged") else {}
     draft.charge([container, list(draft.section("environment"))])
-    container.update(_environment(draft, {**draft.section("environment"), **(step.get("environment") or {})}))
+    variables = {**draft.section("environment"), **(step.get("environment") or {})}
+    container.update(_environment(draft, variables))
+    _unset_variables(draft, name, variables)
     if step.get("image"):
         container["image"] = step["image"]
     if step.get("working_dir"):

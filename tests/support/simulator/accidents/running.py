@@ -80,6 +80,7 @@ class Scene:
 
     def play(self, culprit):
         del self._innocent[culprit.name]
+        used_percent = self._machine.used_disk_percent()
         (self._triggers / culprit.name).touch()
         retry(self._check_named, culprit)
         self._check_unharmed()
@@ -87,6 +88,8 @@ class Scene:
         if culprit.has_claim:
             self._delete(f"{CLAIMS}/{culprit.name}")
         retry(self._check_gone, culprit)
+        if culprit.variant != "full-server":  # the node keeps a copy of abandoned writes
+            retry(self._check_freed, culprit, used_percent)
         self._check_unharmed()
         data = self._machine.windlass("exec", "witness", "--", "cat", "/claim/data", "/scratch/data")
         assert data.split() == [self._secret] * 2, "the witness has lost its data"
@@ -112,6 +115,11 @@ class Scene:
         expect(culprit.name not in self._pods(), f"{culprit.name} is still there")
         for volume in get(self._machine, "/api/v1/persistentvolumes")["items"]:
             expect(volume["spec"]["claimRef"]["name"] != culprit.name, f"the volume of {culprit.name} is still there")
+
+    def _check_freed(self, culprit, earlier_percent):
+        """On a disk that is still full, the next culprit's first write would fail, and cause no accident."""
+        used = self._machine.used_disk_percent()
+        expect(used < earlier_percent + 20, f"{used}% of the disk is still used after {culprit.name}")
 
     def _check_unharmed(self):
         current = retry(self._pods)

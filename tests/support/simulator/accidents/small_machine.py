@@ -56,6 +56,9 @@ class SmallMachine(Machine):
         members = cgroups.members(cgroups.folder(self.cgroup, "memory"))
         return {pid: read_text(f"/proc/{pid}/cmdline").replace("\0", " ") for pid in members}
 
+    def used_disk_percent(self):
+        return int(self.run("df", "--output=pcent", self.disk).split()[-1].rstrip("%"))
+
     def close(self):
         self.destroy()
         cgroups.remove(self.cgroup)

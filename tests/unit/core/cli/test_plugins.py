@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.command_line import run_windlass
+from windlass import __version__
 from windlass.cli import installing
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import PluginError
@@ -122,7 +123,7 @@ def test_install_runs_pip_quietly_by_default(monkeypatch):
     def run(command, **_options):
         commands.append(list(command[3:]))
         if "--report" in command:
-            Path(command[-1]).write_text('{"install": []}')
+            Path(command[command.index("--report") + 1]).write_text('{"install": []}')
         return subprocess.CompletedProcess(command, 0)
 
     monkeypatch.setattr(subprocess, "run", run)
@@ -138,14 +139,14 @@ def test_install_uses_uv_where_there_is_no_pip_and_never_replaces_windlass(monke
     commands = []
 
     def run(command, **_options):
-        commands.append((command, Path(command[-2]).read_text() if "--override" in command else ""))
+        commands.append((command, Path(command[command.index("--constraint") + 1]).read_text()))
         return subprocess.CompletedProcess(command, 0)
 
     monkeypatch.setattr(installing, "find_spec", lambda _name: None)
     monkeypatch.setattr(installing.shutil, "which", lambda name: f"/bin/{name}")
     monkeypatch.setattr(subprocess, "run", run)
     installing.install(["./mine"])
-    _, (resolved, _), (installed, overrides) = commands
+    _, (resolved, _), (installed, constraints) = commands
     assert "--dry-run" in resolved
     assert installed[:6] == ("/bin/uv", "pip", "install", "--quiet", "--python", sys.executable)
-    assert overrides == "windlass; sys_platform == 'never'"
+    assert {f"windlass-orchestrator=={__version__}", "windlass<0"} <= set(constraints.splitlines())

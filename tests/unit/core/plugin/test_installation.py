@@ -83,6 +83,6 @@ def test_an_addon_on_the_core_alone_asks_for_the_whole(install, make_plugin, sou
 
 
 def test_compare_policies_names_the_missing_addon(monkeypatch):
-    monkeypatch.setattr(metadata, "entry_points", lambda **_selection: metadata.EntryPoints([]))
+    monkeypatch.setattr(metadata, "distributions", list)
     with pytest.raises(PluginError, match="needs the replay add-on"):
         compare_policies([], ["default"])

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.support.remote_service import NAME, Driver
-from windlass import ConflictError, ForbiddenError, RuntimeDriverError, VolumeDriverError
+from windlass import ConflictError, ForbiddenError, NodeContext, RuntimeDriverError, VolumeDriverError
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESPACE
 from windlass.testing.clock import FakeClock
@@ -29,7 +29,7 @@ def volume(annotations=None):
 
 async def test_a_container_starts_only_with_a_confirmed_grant(box, pod):
     box.node = NODE
-    box.drivers["service"] = Driver({"node_name": "n1"})
+    box.drivers["service"] = Driver(NodeContext.of({"node_name": "n1"}))
     box.manager = box.make()
     box.client.put("persistentvolumeclaims", "data", spec={"volumeName": "pv"}, status={"phase": "Bound"})
     box.client.put("persistentvolumes", "pv", "", **volume({GRANTED_TO: ""}))

@@ -74,7 +74,8 @@ class Kubeconfig:
         self._description = f"kubeconfig {os.pathsep.join(map(str, files))}"
         current = (config["current-context"] for config in self._configs.values() if config.get("current-context"))
         name = context or next(current, "")
-        if not name:
+        contexts = (entry for config in self._configs.values() for entry in config.get("contexts") or ())
+        if not name and all(entry.get("name") for entry in contexts):  # kubectl takes a context without a name
             raise ConfigError(f"{self._description}: current-context is not set")
         self._context_entry = self._entry("contexts", name)
         self._context = self._context_entry.settings

@@ -140,6 +140,12 @@ def test_a_bad_token_line_is_named_but_not_quoted(tmp_path, line, cause):
     assert "s3cret" not in str(caught.value)
 
 
+def test_a_context_without_a_name_is_the_current_one(tmp_path):
+    clusters = "clusters: [{name: near, cluster: {server: 'localhost:8001'}}]"
+    (tmp_path / "config").write_text(f"{clusters}\ncontexts: [{{context: {{cluster: near}}}}]")
+    assert Kubeconfig([tmp_path / "config"]).server == "http://localhost:8001"
+
+
 @pytest.mark.parametrize(
     ("text", "cause"),
     [

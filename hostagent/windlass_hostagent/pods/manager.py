@@ -14,7 +14,7 @@ from windlass.apimachinery.meta import key_of, namespaced_name
 from windlass.apis.resources import NODES
 from windlass.clock import housekeeping, rfc3339
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.runtime import SandboxStatus
+from windlass.plugin.interfaces.runtime import ContainerState, SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.metrics import RELIST_INTERVALS, RELISTS
 from windlass_hostagent.pod_fields import priority_of
@@ -36,7 +36,7 @@ from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.own_runtime import as_monitored, default_runtime
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
-from windlass_hostagent.pods.steps.termination import deletion_grace
+from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, deletion_grace
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.pods.trial import TrialWorker
 from windlass_hostagent.pods.worker import PodWorker
@@ -401,7 +401,10 @@ class PodManager:
     async def _remove_orphan(self, uid: str, sandbox: SandboxStatus) -> None:
         context = self._context
         labels = sandbox.labels
-        containers = await context.runtime.list_containers(sandbox.id) if context.listeners else ()
+        containers = await context.runtime.list_containers(sandbox.id)
+        # As for a force-deleted pod. A longer wait would outlast COLLECT_SECONDS, after which its successor may start.
+        running = (container.id for container in containers if container.state is ContainerState.RUNNING)
+        await every(*(context.runtime.stop_container(container_id, MIN_GRACE_SECONDS) for container_id in running))
         pod = {"metadata": {"name": labels.get(LABEL_NAME), "namespace": labels.get(LABEL_NAMESPACE), "uid": uid}}
         await remove_sandboxes(context, [sandbox], pod)
         context.listeners.observe(pod, containers)

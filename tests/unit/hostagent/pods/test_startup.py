@@ -1,6 +1,7 @@
 """Pods that change while a new agent is still collecting what the previous one left."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -64,6 +65,23 @@ async def test_an_orphan_whose_removal_hangs_does_not_stop_other_pods(boxes, mon
     box.api.put(PODS, make_pod("later", uid="uid-2"))
     await box.advance(COLLECT_SECONDS)
     assert box.api.stored("pods", "later")["status"]["phase"] == "Running"
+
+
+async def test_an_orphan_gets_its_stop_signal_before_its_removal(boxes, monkeypatch):
+    first = boxes()
+    await first.start()
+    first.api.put(PODS, make_pod())
+    await first.settle()
+    await first.crash()
+    first.api.objects.clear()
+    (container,) = await first.runtime.list_containers()
+    stop_container = AsyncMock(wraps=first.runtime.stop_container)
+    monkeypatch.setattr(first.runtime, "stop_container", stop_container)
+    box = boxes(runtime=first.runtime, api=first.api)
+    await box.start()
+    await box.advance(COLLECT_SECONDS)
+    assert stop_container.call_args_list[0].args == (container.id, 1)
+    assert not await box.runtime.list_pod_sandboxes()
 
 
 async def test_a_request_for_a_pod_lists_no_other_pod(boxes, monkeypatch):

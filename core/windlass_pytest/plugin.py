@@ -15,8 +15,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from windlass.version import OWN_DISTRIBUTION
-
 if TYPE_CHECKING:
     from windlass.testing.cluster import InProcessCluster
     from windlass_pytest.client_defaults import ClientDefaults
@@ -39,7 +37,7 @@ class _Unrewritten:
 
     def __init__(self) -> None:
         self._packages = {"windlass"}
-        for distribution in metadata.distributions(name=OWN_DISTRIBUTION):
+        for distribution in metadata.distributions(name="windlass-orchestrator"):  # no run may pay for `import windlass`
             self._packages.update((distribution.read_text("top_level.txt") or "").split())
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:

@@ -37,7 +37,7 @@ class _Unrewritten:
 
     def __init__(self) -> None:
         self._packages = {"windlass"}
-        for distribution in metadata.distributions(name="windlass-orchestrator"):  # no run may pay for `import windlass`
+        for distribution in metadata.distributions(name="windlass-orchestrator"):  # `import windlass` is slow
             self._packages.update((distribution.read_text("top_level.txt") or "").split())
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:

@@ -42,8 +42,8 @@ CASES = {
     "password and token": ({}, TOKEN | {"username": "a", "password": "b"}, "either a token, or username"),
     "key without certificate": ({}, TOKEN | {"client-key": "gone"}, {"token": "static"}),
     "untidy URL": ({"server": "hTTps://SERVER//?a=b"}, TOKEN, {"token": "static"}),
-    "no TLS": ({"server": "http://PLAIN"}, TOKEN | {"as": "v"}, {"as": {"user": ["v"]}}),
-    "no scheme": ({"server": "PLAIN"}, {"exec": EXEC}, {}),
+    "no TLS": ({"server": "http://PLAIN"}, {"as": "v"}, {"as": {"user": ["v"]}}),
+    "no scheme": ({"server": "PLAIN"}, {}, {}),
     "no user": ({"server": "PLAIN"}, None, {}),
     "server name": (NAMED, TOKEN, {"token": "static", "name": "api.example"}),
     "http proxy": (

@@ -162,11 +162,11 @@ class Kubeconfig:
 
     @property
     def _user(self) -> _Entry:
-        """The context's user. As in kubectl, it may have none, and its credentials are never sent without TLS."""
+        """The context's user. As in kubectl, it may have none. Its credentials leave the machine only with TLS."""
         name = self._context.get("user")
         has_tls = self.server.startswith("https://")
         user = self._entry("users", name, is_required=bool(name) and has_tls)
-        if has_tls:
+        if has_tls or fields.is_on_loopback(self.server):
             return user
         return user._replace(settings={key: user.settings.get(key) for key in fields.IMPERSONATION_FIELDS})
 

@@ -140,6 +140,18 @@ def test_a_bad_token_line_is_named_but_not_quoted(tmp_path, line, cause):
     assert "s3cret" not in str(caught.value)
 
 
+@pytest.mark.parametrize(
+    ("server", "token"), [("https://192.0.2.1", "abc"), ("http://192.0.2.1", ""), ("http://127.0.0.1:8001", "abc")]
+)
+def test_a_token_leaves_the_machine_only_with_tls(tmp_path, server, token):
+    (tmp_path / "config").write_text(
+        f"clusters: [{{name: c, cluster: {{server: '{server}'}}}}]\n"
+        "users: [{name: u, user: {token: abc}}]\n"
+        "contexts: [{context: {cluster: c, user: u}}]"
+    )
+    assert Kubeconfig([tmp_path / "config"]).token == token
+
+
 def test_a_context_without_a_name_is_the_current_one(tmp_path):
     clusters = "clusters: [{name: near, cluster: {server: 'localhost:8001'}}]"
     (tmp_path / "config").write_text(f"{clusters}\ncontexts: [{{context: {{cluster: near}}}}]")

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import itertools
+import mmap
 import subprocess
 import sys
 import weakref
@@ -145,8 +146,10 @@ def test_the_limit_follows_a_heap_that_has_shrunk(heap, fire):
 
 def test_resident_bytes_counts_what_is_written():
     before = gc_tuning.resident_bytes()
-    block = b"x" * (40 << 20)
-    assert gc_tuning.resident_bytes() - before == pytest.approx(len(block), rel=0.2)
+    with mmap.mmap(-1, 40 << 20, flags=mmap.MAP_PRIVATE) as block:  # malloc may reuse pages that are already resident
+        for offset in range(0, len(block), mmap.PAGESIZE):
+            block[offset] = 1
+        assert gc_tuning.resident_bytes() - before == pytest.approx(len(block), rel=0.2)
 
 
 FREED_BY_A_THREAD = """

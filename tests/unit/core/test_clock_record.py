@@ -5,10 +5,9 @@ from datetime import UTC, datetime, timedelta
 from unittest.mock import Mock
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import ConfigError
-from windlass.cli.commands.servers.manager import manager
 from windlass.clock import Ages, expiry_time, gaps_of, rfc3339
 from windlass.clock_record import FILE, SAVE_SECONDS, RecordedClock
 from windlass.testing.clock import FakeClock
@@ -125,6 +124,6 @@ def test_a_manager_that_is_started_by_hand_knows_the_gaps_of_the_default_data_di
     build = Mock(side_effect=ConfigError("stop here"))
     monkeypatch.setattr("windlass.manager.main.build_manager", build)
     with pytest.raises(ConfigError, match="stop here"):
-        CliRunner().invoke(manager, ["--kubeconfig", str(tmp_path / "kubeconfig")], catch_exceptions=False)
+        run_windlass(["manager", "--kubeconfig", str(tmp_path / "kubeconfig")], raises=True)
     clock = build.call_args.args[-1]
     assert Ages(clock).of("key")(rfc3339(stopped_at)) < HOUR

@@ -1,15 +1,13 @@
 """The warnings about settings that a configuration file no longer has."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import ConfigError
-from windlass.cli.commands import control_plane
 from windlass.cli.local.cluster import LocalCluster
 from windlass.cli.local.command_lines import CLUSTER_CHOICES
 from windlass.cli.local.config_changes import RECORD, check_backups_kept, note_config_changes
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.commands import up as whole_up
 
 AUDIT = '[plugins.config.windlass-audit]\npath = "/private/audit.log"\n'
 
@@ -89,8 +87,12 @@ def cluster_with(path, text):
     return LocalCluster("sqlite", "", 6443, "one", "127.0.0.1", "10.244.0.0/16", config=str(path))
 
 
-@pytest.mark.parametrize("command", [control_plane.up, whole_up.up])
-def test_another_file_cannot_end_the_scheduled_backups(tmp_path, command):
+@pytest.mark.parametrize("is_core_alone", [True, False])
+def test_another_file_cannot_end_the_scheduled_backups(tmp_path, monkeypatch, is_core_alone):
+    if is_core_alone:
+        monkeypatch.setattr("windlass.version.find_spec", lambda _name: None)
+        monkeypatch.setattr("windlass.cli.plugin_commands.own_entry_points", lambda _group: {})
+        monkeypatch.setattr("windlass.cli.plugin_commands.has_third_parties", lambda _directories: False)
     data_dir = DataDir(tmp_path / "data")
     data_dir.prepare()
     known = cluster_with(tmp_path / "a.toml", BACKUPS)
@@ -100,7 +102,7 @@ def test_another_file_cannot_end_the_scheduled_backups(tmp_path, command):
     # The unknown store is checked later, and keeps a regression from starting a cluster.
     arguments = ["--data-dir", str(data_dir.root), "--config", str(other), "--store", "unknown://"]
     with pytest.raises(ConfigError, match="end the scheduled backups; copy the section"):
-        CliRunner().invoke(command, arguments, catch_exceptions=False)
+        run_windlass(["up", *arguments], raises=True)
     assert LocalCluster.load(data_dir).config == known.config
 
 

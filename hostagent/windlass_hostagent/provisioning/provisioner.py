@@ -99,8 +99,8 @@ class Provisioner:
         self._calls = OwnedCalls(node.client, node.clock)
         self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._written = "0"
-        self._withdrawn: set[str] = set()
-        """The volumes whose request was withdrawn for a writer of the source, until their copy is deleted."""
+        self._doubtful: set[str] = set()
+        """The volumes whose source may have had a writer during the copy, until that copy is deleted."""
         self._queue = WorkQueue(node.clock, base_delay_seconds=FIRST_RETRY_SECONDS)
         self._claims = Informer(
             node.client, PERSISTENTVOLUMECLAIMS, clock=node.clock, field_selector=f"{SELECTED_NODE}={self._name}"
@@ -119,6 +119,8 @@ class Provisioner:
 
     async def run(self) -> None:
         """Reconcile until cancelled."""
+        for claim, _ in await asyncio.to_thread(self._intents.left):
+            self._doubtful.add(volume_name(claim))  # a withdrawal that an earlier agent saw or missed left no trace
         async with asyncio.TaskGroup() as group:
             group.create_task(self._volumes.run())
             await self._volumes.wait_synced()
@@ -133,9 +135,9 @@ class Provisioner:
         if old is None:
             return
         if new is None:
-            self._withdrawn.discard(volume_name(old))
+            self._doubtful.discard(volume_name(old))
         elif STORAGE_PROVISIONER in annotations_of(old) and STORAGE_PROVISIONER not in annotations_of(new):
-            self._withdrawn.add(volume_name(old))
+            self._doubtful.add(volume_name(old))
 
     async def _reconcile_in_turn(self, key: str) -> float | None:
         """Limit the work for each class separately, so that a server that hangs delays no other class."""
@@ -224,7 +226,7 @@ class Provisioner:
             request = volume_request(claim, storage_class, content)
             with using_secret(secret):
                 created = await self._create(provisioner, claim, request, content.origin)
-                if request.source is not None and request.name in self._withdrawn:
+                if request.source is not None and is_remote(request.source) and request.name in self._doubtful:
                     await self._discard_clone(provisioner, claim, storage_class, created)
         except (VolumeDriverError, NotFoundError) as error:
             text = f'failed to provision volume with StorageClass "{class_name}": {error}'
@@ -247,7 +249,8 @@ class Provisioner:
         except UnknownOutcomeError:
             raise
         except VolumeDriverError:
-            await asyncio.to_thread(self._intents.end, volume_name(claim))
+            if request.source is None or request.name not in self._doubtful:  # the next agent must doubt it too
+                await asyncio.to_thread(self._intents.end, volume_name(claim))
             raise
 
     async def _discard_clone(
@@ -256,9 +259,9 @@ class Provisioner:
         """Delete a copy that may mix files of different moments, and raise VolumeDriverError."""
         volume = persistent_volume(claim, storage_class, created, self._name)
         await call_driver(provisioner.delete_volume(volume), PROVISION_SECONDS)
-        self._withdrawn.discard(volume_name(claim))
+        self._doubtful.discard(volume_name(claim))
         await asyncio.to_thread(self._intents.end, volume_name(claim))
-        raise VolumeDriverError("a pod began to use the source during the copy, which is discarded", reason="Aborted")
+        raise VolumeDriverError("the source may have changed during the copy, which is discarded", reason="Aborted")
 
     async def _create_persistent_volume(self, claim: Obj, storage_class: Obj, created: CreatedVolume) -> bool:
         """Create the PersistentVolume of a provisioned volume. Return whether it is new."""

@@ -3,17 +3,26 @@
 import json
 
 from windlass import Obj
-from windlass.apis.resources import CONFIGMAPS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.apis.resources import (
+    CONFIGMAPS,
+    DAEMONSETS,
+    DEPLOYMENTS,
+    JOBS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+)
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.restore import Restore
-from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.markers import PROJECT_LABEL, services_of
 from windlass_compose.translation.inputs import HOST_CLAIM
 from windlass_compose.translation.storage.record import KEY
 from windlass_kinds.objects.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE
 
 
 def forget_machines(restore: Restore) -> None:
-    """Give the projects' real paths, loopback ports and anchors to the new node."""
+    """Give the projects' real paths, loopback ports and anchors to the new node, and name what is lost."""
+    _warn_of_lost_files(restore)
     moving = {node["metadata"]["name"] for node in restore.backup.of(NODES)} - restore.kept_nodes
     for record in restore.objects.of(CONFIGMAPS):
         if PROJECT_LABEL in labels_of(record) and KEY in (record.get("data") or ()):
@@ -24,6 +33,15 @@ def forget_machines(restore: Restore) -> None:
     for claim in restore.objects.of(PERSISTENTVOLUMECLAIMS):
         if PROJECT_LABEL in labels_of(claim) and claim["metadata"]["name"] == HOST_CLAIM:
             _release_anchor(restore, claim)
+
+
+def _warn_of_lost_files(restore: Restore) -> None:
+    """Name the services. This does not fail the restore, because nearly every one writes caches or logs there."""
+    workloads = (obj for resource in (DEPLOYMENTS, DAEMONSETS, JOBS) for obj in restore.objects.of(resource))
+    services = sorted(f"{obj['metadata']['namespace']}/{name}" for obj in workloads for name in services_of(obj))
+    if services:
+        loss = "come back without their files outside volumes, which are in no backup"
+        restore.warnings.append(f"these Compose services {loss}: {', '.join(services)}")
 
 
 def _moved(record: str, old: set[str], new: str) -> str:

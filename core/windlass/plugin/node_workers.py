@@ -21,9 +21,9 @@ _HOLDER_COMMAND = ["hold-volumes.windlass.dev"]
 
 @dataclass(frozen=True, slots=True)
 class ClaimMount:
-    """A claim's volume in one pod. `path` is its directory on the node, and `containers` are those that mount it.
+    """A claim's volume in one pod. `path` is its directory or block device on the node, and `containers` use it.
 
-    The pod controls that directory's content, so open it with `windlass.plugin.hostfs.beneath`.
+    The pod controls a directory's content, so open it with `windlass.plugin.hostfs.beneath`.
     """
 
     pod: Obj
@@ -47,10 +47,7 @@ class WorkerNode(Protocol):
         ...
 
     def claim_mounts(self, namespace: str, claim: str) -> Sequence[ClaimMount]:
-        """Return where a claim's volume is published. A path is valid until its pod has terminated.
-
-        Raises VolumeDriverError for a volume with volumeMode Block.
-        """
+        """Return where a claim's volume is published. A path is valid until its pod has terminated."""
         ...
 
     async def eviction_thresholds(self, path: str) -> tuple[int, int]:

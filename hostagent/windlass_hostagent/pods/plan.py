@@ -85,13 +85,14 @@ def spec_containers(pod: Obj) -> list[Obj]:
 
 
 def containers_mounting(pod: Obj, volume: str, *, only_writers: bool = False) -> list[str]:
-    """Return the names of the containers that mount a volume."""
+    """Return the names of the containers that mount a volume, or have it as a device."""
     return [
         container["name"]
         for container in spec_containers(pod)
         if any(
             mount["name"] == volume and not (only_writers and mount.get("readOnly"))
-            for mount in container.get("volumeMounts") or ()
+            for field in ("volumeMounts", "volumeDevices")
+            for mount in container.get(field) or ()
         )
     ]
 

@@ -5,7 +5,7 @@ import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
-from windlass import Obj, ObjView, RuntimeDriverError, VolumeDriverError
+from windlass import Obj, ObjView, RuntimeDriverError
 from windlass.client import Informer
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, ExecResult
@@ -82,14 +82,10 @@ class AgentNode:
     def claim_mounts(self, namespace: str, claim: str) -> Sequence[ClaimMount]:
         """Return where a claim's volume is published."""
         mounts = []
-        volumes = self._context.volumes
         for pod, volume in self._uses_of(namespace, claim):
-            published = volumes.published(pod["metadata"]["uid"], volume) if volumes else None
-            if published is None:
-                continue
-            if published.is_device:
-                raise VolumeDriverError(f"claim {claim} has volumeMode Block; only Filesystem is supported")
-            mounts.append(ClaimMount(pod, published.path, containers_mounting(pod, volume)))
+            path = self.volume_path(pod, volume)
+            if path:
+                mounts.append(ClaimMount(pod, path, containers_mounting(pod, volume)))
         return mounts
 
     async def eviction_thresholds(self, path: str) -> tuple[int, int]:

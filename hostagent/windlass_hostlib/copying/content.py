@@ -32,7 +32,7 @@ def update(source: int, copy: int, size: int, threads: Executor | None) -> None:
         for start in extent[::TASK_BYTES]
     ]
     run = threads.map if threads and size > TASK_BYTES else map
-    list(run(partial(_update_range, source, copy), tasks))
+    list(run(partial(update_range, source, copy), tasks))
 
 
 def _data_in_either(source: int, copy: int, size: int) -> Iterator[range]:
@@ -59,7 +59,8 @@ def data_extents(file: int, position: int, end: int) -> Iterator[range]:
             yield range(start, min(position, end))
 
 
-def _update_range(source: int, copy: int, part: range) -> None:
+def update_range(source: int, copy: int, part: range) -> None:
+    """Bring a part of a copy up to date. The source may be a block device."""
     position = part.start
     while wanted := os.pread(source, min(CHUNK_BYTES, part.stop - position), position):
         present = os.pread(copy, len(wanted), position)

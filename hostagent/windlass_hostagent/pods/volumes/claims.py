@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass import Obj, VolumeDriverError
 from windlass.apimachinery.meta import is_being_deleted
+from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_kinds.rules.claimed_volumes import fits_node, is_bound, is_claimed_by, is_owned
 
@@ -48,7 +49,7 @@ def check_volume(pod: Obj, volume: Obj, claim: Mapping[str, Any], found: Obj | N
         )
     is_block = found["spec"].get("volumeMode") == "Block"
     for field, wants_block in (("volumeMounts", False), ("volumeDevices", True)):
-        if is_block != wants_block and _is_listed(pod, field, volume["name"]):
+        if is_block != wants_block and _is_listed(pod, field, volume["name"]) and not is_holder_pod(pod):
             mode = "Block" if is_block else "Filesystem"
             raise ClaimError(f"volume {volume['name']} has volumeMode {mode}, but is specified in {field}")
     return found

@@ -2,7 +2,7 @@
 
 import base64
 
-from windlass import ObjView
+from windlass import Obj, ObjView
 from windlass.objects import find_condition, get_controller_of, is_condition_true, labels_of
 from windlass_backups.names import TEMPORARY
 
@@ -26,6 +26,16 @@ def lacks_storage(pod: ObjView) -> bool:
 def is_short_lived(claim: ObjView) -> bool:
     """Return whether a claim ends with its pod or its task."""
     return (get_controller_of(claim) or {}).get("kind") == "Pod" or TEMPORARY in labels_of(claim)
+
+
+def is_block(spec: ObjView) -> bool:
+    """Return whether the spec of a claim, or a backup's description of one, is that of a block device."""
+    return spec.get("volumeMode") == "Block"
+
+
+def volume_uses(container: ObjView) -> list[Obj]:
+    """Return a container's mounts and devices."""
+    return [*(container.get("volumeMounts") or ()), *(container.get("volumeDevices") or ())]
 
 
 def secret_data(secret: ObjView | None) -> dict[str, str]:

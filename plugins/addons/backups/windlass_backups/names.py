@@ -71,6 +71,7 @@ METADATA_LOST = "MetadataLost"
 """The reason of a restore that has succeeded in a class with only plain files. Its message names what is lost."""
 
 MAX_MESSAGE_CHARACTERS = 2000
+MAX_PAUSE_SECONDS = 30.0
 HEARTBEAT_SECONDS = 30
 """A node writes `status.heartbeatTime` of each of its tasks at least this often, also of those that wait their turn."""
 

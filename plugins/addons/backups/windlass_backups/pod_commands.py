@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from windlass import ObjView
 from windlass.objects import annotations_of
+from windlass_backups.builtin_objects import volume_uses
 from windlass_backups.names import AFTER_COMMAND, BEFORE_COMMAND, COMMAND_CONTAINER
 from windlass_kinds.objects.volumes import claim_of
 
@@ -52,6 +53,6 @@ def _in_shell(script: str | None) -> tuple[str, ...]:
 def _first_mounting(pod: ObjView, containers: list[ObjView], claim_name: str) -> str:
     volumes = {volume["name"] for volume in pod["spec"]["volumes"] if claim_of(pod, volume) == claim_name}
     for container in containers:
-        if any(mount["name"] in volumes for mount in container.get("volumeMounts") or ()):
+        if any(use["name"] in volumes for use in volume_uses(container)):
             return str(container["name"])
     return str(containers[0]["name"])

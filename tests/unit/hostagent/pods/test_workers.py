@@ -9,6 +9,8 @@ from windlass.plugin.interfaces.runtime import ExecTimeoutError
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_thresholds
+from windlass_hostagent.pods.plan import containers_mounting
+from windlass_hostagent.pods.volumes.claims import check_volume
 from windlass_hostagent.workers.node import AgentNode
 
 VOLUMES = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
@@ -58,6 +60,15 @@ async def test_only_the_writers_of_the_claim_are_paused(boxes, pod):
 
     assert await paused_by("default") == ["writer"]
     assert await paused_by("other") == []
+
+
+def test_a_container_with_a_device_is_a_writer_and_a_holder_may_have_a_block_volume(pod):
+    raw = {"name": "raw", "image": "app:1", "volumeDevices": [{"name": "data", "devicePath": "/dev/data"}]}
+    assert containers_mounting(pod(containers=[raw]), "data", only_writers=True) == ["raw"]
+    claim = {"metadata": {"name": "data", "namespace": "default", "uid": "1"}, "spec": {"volumeName": "pv"}}
+    volume = {"spec": {"volumeMode": "Block", "claimRef": claim["metadata"]}}
+    holder = pod(**holder_pod_spec("data"))
+    assert check_volume(holder, holder["spec"]["volumes"][0], claim, volume) == volume
 
 
 async def test_probes_that_overlap_a_pause_do_not_fail(boxes, pod):

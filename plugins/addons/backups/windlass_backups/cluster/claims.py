@@ -250,7 +250,7 @@ def _add_missing_claims(objects: StoredObjects, latest: dict[Key, Obj]) -> None:
                 "accessModes": former.get("accessModes", ["ReadWriteOnce"]),
                 "resources": {"requests": {"storage": former.get("storage", "1Gi")}},
                 "storageClassName": former.get("storageClassName", ""),
-                "volumeMode": "Filesystem",
+                "volumeMode": former.get("volumeMode", "Filesystem"),
                 "volumeName": backup["status"].get("volumeName", name),
             }
             claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}

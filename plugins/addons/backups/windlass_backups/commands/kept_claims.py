@@ -81,8 +81,6 @@ class _Check:
         return True
 
     async def _check(self) -> str:
-        if self._claim["spec"].get("volumeMode") == "Block":
-            return "keeps its block volume, which is not checked"
         if not await self._has_directory():
             return await self._fill()
         if is_rclone_volume(self._volume):

@@ -134,6 +134,7 @@ def _new_claim(backup: Obj, name: str, storage_class: str, size: str, *, lazy: b
         metadata.setdefault("annotations", {})[RESTORE_NOW] = "true"
     spec = {
         "accessModes": former["accessModes"],
+        "volumeMode": former.get("volumeMode", "Filesystem"),
         "resources": {"requests": {"storage": size or former["storage"]}},
         "dataSourceRef": {"apiGroup": GROUP, "kind": "VolumeBackup", "name": backup["metadata"]["name"]},
     }

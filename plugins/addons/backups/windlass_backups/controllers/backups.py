@@ -12,6 +12,7 @@ from windlass.apis.resources import PODS
 from windlass.client import split_key
 from windlass.clock import gaps_of, parse_rfc3339
 from windlass.objects import annotations_of, from_bytes, int_value, is_being_deleted, labels_of
+from windlass_backups.builtin_objects import is_block
 from windlass_backups.controllers import placement, snapshots, temporaries
 from windlass_backups.controllers.catalog import had_concurrent_writer
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
@@ -293,7 +294,6 @@ class Backups(TaskLoop):
         volume = self.cluster.volumes.get("", claim["spec"].get("volumeName", ""))
         if volume is None or not is_bound(claim):
             raise FailedError("ClaimNotBound", f"claim {name} has no volume")
-        placement.check_file_system(claim)
         return claim, volume
 
     def _users(self, key: str) -> list[Obj]:
@@ -325,6 +325,8 @@ def _describe(claim: Obj) -> Obj:
         "accessModes": claim["spec"]["accessModes"],
         "storage": from_bytes(storage_of(claim["status"].get("capacity"))),
     }
+    if is_block(claim["spec"]):
+        described["volumeMode"] = "Block"
     if request_of(claim):
         described["dockerVolume"] = request_of(claim)
     return described

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 from windlass.plugin.node_workers import is_holder_pod
-from windlass_backups.builtin_objects import has_ended, is_ready
+from windlass_backups.builtin_objects import has_ended, is_block, is_ready, volume_uses
 from windlass_backups.controllers.obstacles import FailedError
 from windlass_backups.names import METHOD, Method
 from windlass_kinds.objects.volumes import IS_DEFAULT, PROVISIONED_BY, claim_of, fits_node, node_terms, storage_class_of
@@ -38,8 +38,7 @@ def _can_write(pod: ObjView, claim_name: str) -> bool:
     }
     fields = ("containers", "initContainers", "ephemeralContainers")
     containers = (container for field in fields for container in pod["spec"].get(field) or ())
-    mounts = (mount for container in containers for mount in container.get("volumeMounts") or ())
-    return any(mount["name"] in writable and not mount.get("readOnly") for mount in mounts)
+    return any(use["name"] in writable and not use.get("readOnly") for one in containers for use in volume_uses(one))
 
 
 def check_one_writing_node(nodes: set[str]) -> None:
@@ -54,12 +53,6 @@ def check_one_writing_node(nodes: set[str]) -> None:
         )
 
 
-def check_file_system(claim: ObjView) -> None:
-    """Raise FailedError for a block device."""
-    if claim["spec"].get("volumeMode") == "Block":
-        raise FailedError("BlockVolume", "backups have files, and the claim has volumeMode Block")
-
-
 def method_for(claim: ObjView, volume: ObjView, classes: Iterable[Obj]) -> Method:
     """Return how a claim is backed up. `classes` are the VolumeSnapshotClasses."""
     if annotations_of(claim).get(METHOD) == Method.LIVE:
@@ -71,7 +64,7 @@ def snapshot_class_for(claim: ObjView, volume: ObjView, classes: Iterable[Obj]) 
     """Return the VolumeSnapshotClass with which a claim is backed up, or '' if it has to be copied."""
     driver = (volume["spec"].get("csi") or {}).get("driver")
     if annotations_of(volume).get(PROVISIONED_BY) == LOOP_DRIVER:
-        driver = LOOP_DRIVER
+        driver = None if is_block(claim["spec"]) else LOOP_DRIVER  # it has no snapshots of a device that is in use
     if not storage_class_of(claim) or annotations_of(claim).get(METHOD) == Method.COPY:
         return ""
     # With Retain, every backup would leave a snapshot behind.

@@ -52,7 +52,7 @@ from windlass_kinds.objects.volumes import (
 
 IDLE_RECHECK_SECONDS = 30.0
 RETRY_AFTER = timedelta(minutes=1)
-FINAL_REASONS = ("BackupFailed", "BlockVolume", "ClaimTooSmall", "UnsupportedFiles", "VolumeFull")
+FINAL_REASONS = ("BackupFailed", "ClaimTooSmall", "UnsupportedFiles", "VolumeFull", "WrongVolumeMode")
 """Another attempt would fail in the same way."""
 PLACEMENT_REASONS = ("NodeFull", "NodeLost", "NodeUnsupported", "ProvisioningFailed")
 """Another attempt needs another node."""
@@ -200,7 +200,9 @@ class Restores(TaskLoop):
             raise FailedError("BackupFailed", f"VolumeBackup {name} has failed. Create the claim from another one")
         if not is_stored(backup):
             raise NotYetError("WaitingForBackup", f"VolumeBackup {name} has not finished")
-        placement.check_file_system(claim)
+        mode = status.get("claim", {}).get("volumeMode", "Filesystem")
+        if claim["spec"].get("volumeMode", "Filesystem") != mode:
+            raise FailedError("WrongVolumeMode", f"VolumeBackup {name} needs a claim with volumeMode {mode}")
         # The files can exceed the original claim: they may be sparse, and not every volume enforces its size.
         needed_bytes = min(status.get("sizeBytes", 0), storage_of(status.get("claim")))
         if requested(claim) < needed_bytes:

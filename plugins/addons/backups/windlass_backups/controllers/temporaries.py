@@ -52,7 +52,8 @@ async def temporary_claim(cluster: Cluster, task: Obj, model: Obj, spec: Obj, no
     """Return a task's claim, which is like `model` except for `spec`. Raises NotYetError while it is created."""
     claim = cluster.claims.get(task["metadata"]["namespace"], temporary_name(task))
     if claim is None:
-        inherited = {"accessModes": model["spec"]["accessModes"], "storageClassName": storage_class_of(model)}
+        inherited = {key: value for key, value in model["spec"].items() if key in ("accessModes", "volumeMode")}
+        inherited["storageClassName"] = storage_class_of(model)
         body = {"metadata": {"annotations": {SELECTED_NODE: node} if node else {}}, "spec": {**inherited, **spec}}
         await create(cluster, task, PERSISTENTVOLUMECLAIMS, body)
         raise _not_bound(temporary_name(task))

@@ -35,6 +35,7 @@ class BackedUpClaim(ObjectSchema):
     labels = MapOf("Its labels.", Str(""))
     storage_class_name = Str("Its StorageClass.")
     access_modes = ListOf("Its access modes.", Str(""))
+    volume_mode = Str("Block if it is a block device.", enum=("Block",))
     storage = Quantity("Its capacity.")
     docker_volume = Str("Its request for a Docker volume.")
 

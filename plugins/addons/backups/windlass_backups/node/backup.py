@@ -12,8 +12,8 @@ from windlass.aio import first
 from windlass.clock import rfc3339
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
-from windlass_backups.names import MAX_MESSAGE_CHARACTERS, Method
-from windlass_backups.node import footprint
+from windlass_backups.names import MAX_MESSAGE_CHARACTERS, MAX_PAUSE_SECONDS, Method
+from windlass_backups.node import block_devices, footprint
 from windlass_backups.node.commands import Commands
 from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task
@@ -21,8 +21,6 @@ from windlass_backups.restic.repository import Repository
 from windlass_backups.wording import describe_unsent
 from windlass_hostlib.copying.mirror import consistent_mirror
 from windlass_hostlib.copying.rclone import is_rclone_mount
-
-MAX_PAUSE_SECONDS = 30.0
 
 
 class Backups:
@@ -38,6 +36,8 @@ class Backups:
         """Upload the volume, and return what is added to the status. Raises WindlassError."""
         await task.note_unsent_writes()  # a file that is sent during the copy may arrive too late for it
         if task.status["method"] == Method.SNAPSHOT:
+            if task.is_of_device:
+                return await self._upload_mirror(task, repository, is_live=True)
             return await _upload(task, repository, task.directory(), {})
         if task.status["method"] == Method.COPY and not task.is_volume_used():
             # An idle volume needs no pause, unless a pod starts meanwhile.
@@ -48,8 +48,8 @@ class Backups:
         return await self._upload_mirror(task, repository, is_live=task.status["method"] == Method.LIVE)
 
     async def _upload_idle(self, task: Task, repository: Repository) -> Obj:
-        if await in_own_thread(is_rclone_mount, task.directory()):
-            # restic would fail on the attributes, and skip a changed file that has kept its size and time.
+        if task.is_of_device or await in_own_thread(is_rclone_mount, task.directory()):
+            # On rclone, restic would fail on the attributes, and skip a changed file that has kept its size and time.
             return await self._upload_mirror(task, repository, is_live=True)
         taken = {"pointInTime": rfc3339(task.node.clock.now())}
         return await _upload(task, repository, task.directory(), taken)
@@ -61,7 +61,10 @@ class Backups:
         disk = await Disk.of(task.node, self._mirrors)
         spare_bytes, _ = await disk.spare()
         pause = partial(self._between_commands if is_live else self._pause, task, taken)
-        mirroring = consistent_mirror(str(task.directory()), mirror, pause, spare_bytes, is_live=is_live)
+        if task.is_of_device:
+            mirroring = block_devices.mirror(task.directory(), mirror, pause, is_live=is_live)
+        else:
+            mirroring = consistent_mirror(str(task.directory()), mirror, pause, spare_bytes, is_live=is_live)
         async with AsyncExitStack() as stack:
             copy = await disk.guard(stack.enter_async_context(mirroring), "NodeFull", "the copy of the volume")
             await task.note_unsent_writes()
@@ -74,7 +77,8 @@ class Backups:
         """Run the block between the pods' commands, and record its point in time in `taken`, a part of the status."""
         claim = task.claim()
         async with self._turns[task.namespace], self._commands.around(task.namespace, claim):
-            taken["pointInTime"] = rfc3339(task.node.clock.now())
+            # The clone of a snapshot has that snapshot's time.
+            taken["pointInTime"] = task.status.get("pointInTime") or rfc3339(task.node.clock.now())
             yield
 
     @asynccontextmanager

@@ -4,6 +4,7 @@ import asyncio
 import os
 import subprocess
 import tempfile
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -14,7 +15,7 @@ from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
 from windlass_backups.names import MAX_MESSAGE_CHARACTERS, METADATA_LOST
-from windlass_backups.node import footprint, plain_restore
+from windlass_backups.node import block_devices, footprint, plain_restore
 from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.errors import ResticError
@@ -34,6 +35,8 @@ async def restore(task: Task, repository: Repository, mirrors: Path) -> Obj:
     """
     snapshot = await _find_snapshot(task, repository)
     directory = task.directory()
+    if await in_own_thread(directory.is_block_device):
+        return await _restore_device(task, repository, snapshot)
     if not await in_own_thread(_is_empty, directory):
         raise TaskError(
             "NotEmpty", f"claim {task.claim()} has files, and nothing is overwritten. Restore to a new claim"
@@ -54,6 +57,24 @@ async def restore(task: Task, repository: Repository, mirrors: Path) -> Obj:
         device = str((await in_own_thread(directory.stat)).st_dev)
         return {"space": {"device": device, "neededBytes": needed_bytes, "spareBytes": spare_bytes}}
     await _check_space(disk, needed_bytes if disk.is_shared else int(needed_bytes * CERTAIN_SHARE), needed_inodes)
+    return await _fill_unused(task, snapshot, fill)
+
+
+async def _restore_device(task: Task, repository: Repository, snapshot: Snapshot) -> Obj:
+    device = task.directory()
+    size_bytes = await in_own_thread(block_devices.size_of, device)
+    if size_bytes < snapshot.size_bytes:
+        raise TaskError("VolumeFull", f"the backup needs {mebibytes(snapshot.size_bytes)}. {LARGER_CLAIM}")
+    if not await block_devices.is_blank(device):
+        raise TaskError(
+            "NotEmpty", f"claim {task.claim()} has data, and nothing is overwritten. Restore to a new claim"
+        )
+    if task.obj["spec"].get("checkOnly"):
+        return {"space": {"device": str(device), "neededBytes": snapshot.size_bytes, "spareBytes": size_bytes}}
+    return await _fill_unused(task, snapshot, partial(block_devices.fill, task, repository, snapshot))
+
+
+async def _fill_unused(task: Task, snapshot: Snapshot, fill: Callable[[], Awaitable[Obj]]) -> Obj:
     # A container could redirect what restic writes as root, with a symbolic link.
     if not task.is_volume_used():
         filling = asyncio.ensure_future(fill())

@@ -14,7 +14,7 @@ from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.objects import is_being_deleted
 from windlass.plugin.node_workers import WorkerNode, is_holder_pod
-from windlass_backups.builtin_objects import has_ended, secret_data
+from windlass_backups.builtin_objects import has_ended, is_block, secret_data
 from windlass_backups.names import HEARTBEAT_SECONDS, MAX_MESSAGE_CHARACTERS, SECRET_NAMESPACE, Phase, node_secret_name
 from windlass_backups.restic.repository import Repository
 from windlass_kinds.objects.volumes import claim_of, claims_of, unsent_writes
@@ -49,6 +49,8 @@ class Task:
         self.namespace: str = obj["metadata"]["namespace"]
         self.name = f"{resource.plural}/{self.namespace}/{obj['metadata']['name']}"
         self.status: Obj = obj["status"]
+        self.is_of_device = is_block(self.status.get("claim", {}))
+        """Whether it is the backup of a block volume."""
         self.unsent: dict[str, str] = {}
         """What `note_unsent_writes` has found, by node."""
         self._progress: Obj = {}
@@ -71,7 +73,7 @@ class Task:
         )
 
     def directory(self) -> Path:
-        """Return where the volume is mounted. Raises WindlassError."""
+        """Return where the volume is mounted, or its block device. Raises WindlassError."""
         claim = self.claim()
         for mount in self.node.claim_mounts(self.namespace, claim):
             if mount.pod["metadata"]["uid"] == self.status["pod"]["uid"]:

@@ -49,13 +49,14 @@ MAX_ERROR_BYTES = 32 * 1024
 
 @dataclass(frozen=True)
 class Command:
-    """The arguments of restic, and what to do while it runs."""
+    """The arguments of restic, and what to do while it runs. Its output goes to `stdout`, or else to `on_line`."""
 
     arguments: Sequence[str]
     directory: Path | None = None
     on_line: Callable[[bytes], None] | None = None
     on_written: Callable[[int], None] | None = None
     stall_seconds: float = STALL_SECONDS
+    stdout: int = asyncio.subprocess.PIPE
 
 
 def anonymous_file(files: ExitStack, text: str) -> str:
@@ -134,7 +135,7 @@ async def _execute(arguments: list[str], environment: dict[str, str], command: C
             cwd=command.directory or "/",
             env=environment,
             stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
+            stdout=command.stdout,
             stderr=asyncio.subprocess.PIPE,
             start_new_session=True,
             limit=MAX_LINE_BYTES,
@@ -144,7 +145,8 @@ async def _execute(arguments: list[str], environment: dict[str, str], command: C
     printed = bytearray()
     try:
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(_read_lines(process, command))
+            if process.stdout is not None:
+                tasks.create_task(_read_lines(process.stdout, command))
             tasks.create_task(_read_errors(process, printed))
             await _wait_while_active(process, command)
     except* TimeoutError:
@@ -155,9 +157,8 @@ async def _execute(arguments: list[str], environment: dict[str, str], command: C
     return exit_code, printed.decode(errors="replace")
 
 
-async def _read_lines(process: asyncio.subprocess.Process, command: Command) -> None:
-    assert process.stdout is not None
-    async for line in process.stdout:
+async def _read_lines(stdout: asyncio.StreamReader, command: Command) -> None:
+    async for line in stdout:
         if command.on_line is not None:
             command.on_line(line)
 

@@ -115,20 +115,20 @@ class Repository:
 
     async def restore(self, snapshot: Snapshot, directory: Path, *, progress: Progress | None = None) -> None:
         """Write a snapshot into an existing directory, and verify the contents of its files."""
-
-        def report(written_bytes: int) -> None:  # restic reports a restore's progress only since 0.16
-            if progress is not None:
-                progress(min(written_bytes, snapshot.size_bytes), snapshot.size_bytes)
-
         if snapshot.id != snapshot.receipt_id:  # otherwise the directory was empty
             # The lock of a lost machine must not delay a restore. A concurrent prune can only make it fail.
             sparse = ["--sparse"] if await self.keeps_holes() else []
             arguments = ["restore", "--no-lock", "--verify", *sparse, f"--target={directory}", "--", snapshot.id]
-            await self._run(Command(arguments, on_written=report))
+            await self._run(Command(arguments, on_written=_reporter(snapshot, progress)))
         try:
             await asyncio.to_thread(apply_root, directory, snapshot.root)
         except (OSError, ValueError, TypeError) as error:
             raise failure("Failed", f"cannot set the metadata of the top directory: {error}") from error
+
+    async def dump(self, snapshot: Snapshot, name: str, descriptor: int, progress: Progress) -> None:
+        """Write one file of a snapshot to an open file."""
+        arguments = ["dump", "--no-lock", "--", snapshot.id, f"/{name}"]
+        await self._run(Command(arguments, on_written=_reporter(snapshot, progress), stdout=descriptor))
 
     async def keeps_holes(self) -> bool:
         """Return whether this machine's restic can restore sparse files, as it can since 0.15."""
@@ -249,6 +249,12 @@ class Repository:
                     raise
             await asyncio.sleep(backoff.next_seconds() - 1)  # the first retry is immediate
             await run(self.url, self.secret, Command([cache, "unlock"]))
+
+
+def _reporter(snapshot: Snapshot, progress: Progress | None) -> Callable[[int], None] | None:
+    """Return what reports the bytes that restic has written. It reports a restore's progress only since 0.16."""
+    size_bytes = snapshot.size_bytes
+    return (lambda written_bytes: progress(min(written_bytes, size_bytes), size_bytes)) if progress else None
 
 
 def _has_files(directory: Path) -> bool:

@@ -86,13 +86,12 @@ def test_node_that_does_not_finish_fails_the_backup(backups):
 def test_claims_that_cannot_be_backed_up(backups, monkeypatch):
     monkeypatch.setattr("windlass_backups.controllers.backups.FAILURE_LIFETIME", timedelta(seconds=20))
     backups.add_repository()
-    add_shared_claim(backups, volumeMode="Block")
     backups.add_claim("unused")
-    for claim, reason in {"data": "BlockVolume", "unused": "ClaimNotBound", "typo": "ClaimNotFound"}.items():
+    for claim, reason in {"unused": "ClaimNotBound", "typo": "ClaimNotFound"}.items():
         backups.apply(backup_manifest(claim, claim))
         assert failure(backups, claim)["reason"] == reason
     backups.advance(30)
-    assert backups.names("volumebackups") == ["data", "unused"]
+    assert backups.names("volumebackups") == ["unused"]
 
 
 def test_shared_volume_is_copied_only_while_one_node_writes(backups):

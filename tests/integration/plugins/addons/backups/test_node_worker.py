@@ -2,6 +2,7 @@
 
 import asyncio
 import shutil
+import subprocess
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
@@ -28,6 +29,7 @@ from windlass_backups.names import (
     TASK,
     node_secret_name,
 )
+from windlass_backups.node import block_devices
 from windlass_backups.node.worker import MAX_CONCURRENT, Worker
 from windlass_backups.restic.repository import Repository
 from windlass_backups.tags import backup_of
@@ -84,7 +86,8 @@ class Node:
     @asynccontextmanager
     async def pause(self, namespace, claim, *, max_seconds):
         self.steps.append("pause")
-        (self.directory / claim / "last").write_text("write")
+        volume = self.directory / claim
+        (volume if volume.is_block_device() else volume / "last").write_text("write")
         yield
         self.steps.append("resume")
 
@@ -96,9 +99,10 @@ class Node:
         self.by_name["app"] = build_pod("app", metadata=metadata, spec=spec, status=status)
         self.changed.set()
 
-    async def assign(self, claim, snapshot_id="", spec=None, **status):
+    async def assign(self, claim, /, snapshot_id="", spec=None, **status):
         """Assign a backup, or with `snapshot_id` a restore."""
-        (self.directory / claim).mkdir(exist_ok=True)
+        if not (self.directory / claim).exists():
+            (self.directory / claim).mkdir()
         resource, spec = BACKUPS, {"claimName": claim, **(spec or {})}
         fields = {"method": "Copy", "claim": {"uid": "u", "storage": "1Gi"}}
         if snapshot_id:
@@ -116,7 +120,7 @@ class Node:
     async def work(self):
         await Worker(self, self.directory / "state").run()
 
-    async def run(self, claim, snapshot_id="", **status):
+    async def run(self, claim, /, snapshot_id="", **status):
         task = await self.assign(claim, snapshot_id, **status)
         await self.work()
         return await task.status()
@@ -184,6 +188,51 @@ async def test_a_restore_needs_its_namespaces_snapshot_and_an_empty_unused_volum
     node.add_application("new")
     assert (await node.run("new", snapshot_id))["reason"] == "VolumeInUse"
     assert list((node.directory / "new").iterdir()) == []
+
+
+@pytest.fixture
+def device(node):
+    """Give a claim a loop device with some content."""
+    devices = []
+
+    def attach(claim, content):
+        image = node.directory / f"{claim}.img"
+        image.write_bytes(content)
+        devices.append(subprocess.check_output(["losetup", "--find", "--show", image], text=True).strip())
+        (node.directory / claim).symlink_to(devices[-1])
+        return node.directory / claim
+
+    yield attach
+    subprocess.run(["losetup", "--detach", *devices], check=True)
+
+
+@pytest.mark.root
+@pytest.mark.loop
+async def test_a_block_volume_is_paused_and_restored_into_a_blank_device(node, device, monkeypatch):
+    monkeypatch.setattr(block_devices, "PIECE_BYTES", 4096)
+    source = device("data", bytes(8192) + b"rows" * 1024)
+    block = {"claim": {"uid": "u", "storage": "1Gi", "volumeMode": "Block"}}
+    idle_id = (await node.run("data", **block))["snapshotID"]
+    assert node.steps == []
+    node.add_application("data")
+    status = await node.run("data", **block)
+    assert (status["phase"], node.steps) == ("Succeeded", ["lock", "pause", "resume", "unlock"])
+    assert list((node.directory / "state/mirrors").iterdir()) == []
+
+    target = device("new", bytes(12288))
+    assert (await node.run("new", idle_id, spec={"checkOnly": True}))["space"]["neededBytes"] == 12288
+    assert (await node.run("new", status["snapshotID"]))["phase"] == "Succeeded"
+    assert target.read_bytes() == source.read_bytes() == b"write" + bytes(8187) + b"rows" * 1024
+    device("used", bytes(12287) + b"x")
+    assert (await node.run("used", idle_id))["reason"] == "NotEmpty"
+    device("small", bytes(8192))
+    assert (await node.run("small", idle_id))["reason"] == "VolumeFull"
+
+    taken = "2026-01-01T00:00:00Z"
+    assert (await node.run("new", method="Snapshot", pointInTime=taken, **block))["pointInTime"] == taken
+    monkeypatch.setattr(block_devices, "MAX_PAUSE_SECONDS", 0)
+    node.steps.clear()
+    assert ("too long to pause" in (await node.run("data", **block))["message"], node.steps) == (True, [])
 
 
 @pytest.fixture

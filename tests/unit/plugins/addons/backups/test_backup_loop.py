@@ -15,7 +15,7 @@ from windlass_backups.controllers.schedules import Schedules
 from windlass_backups.controllers.tasks import SILENCE_SECONDS
 from windlass_backups.pod_commands import commands_of
 from windlass_backups.state import choose_repository, is_scheduled
-from windlass_kinds.objects.volumes import GRANTED_TO
+from windlass_kinds.objects.volumes import GRANTED_TO, PROVISIONED_BY
 
 HOLDER = "backup-new"
 RUNNING = {"phase": "Running", **READY}
@@ -53,7 +53,7 @@ def good(caches, name, claim="data", **status):
         (lambda caches: caches.remove("PersistentVolumeClaim", "data"), ("Failed", "ClaimNotFound")),
         (lambda caches: caches.add_claim("data", DELETING, volumeName="pv"), ("Failed", "ClaimNotFound")),
         (lambda caches: caches.add_claim("data"), ("Failed", "ClaimNotBound")),
-        (lambda caches: caches.add_claim("data", volumeName="pv", volumeMode="Block"), ("Failed", "BlockVolume")),
+        (lambda caches: caches.add_claim("data", volumeName="pv", volumeMode="Block"), ("Pending", None)),
         (lambda caches: caches.remove("Namespace", "default"), ("Pending", "WaitingForNamespace")),
         (lambda caches: caches.remove("BackupRepository", "main"), ("Failed", "NoRepository")),
         (
@@ -307,6 +307,19 @@ def test_snapshots_need_a_class_of_the_driver_that_deletes_them(caches):
     assert placement.snapshot_class_for(caches.add_claim("data"), volume, classes) == "c"
     copied = caches.add_claim("data", {"annotations": {names.METHOD: "Copy"}})
     assert placement.snapshot_class_for(copied, volume, classes) == ""
+
+
+async def test_a_block_volume_of_the_loop_driver_is_copied_on_the_node_of_its_user(caches, loop):
+    volume = {"metadata": {"annotations": {PROVISIONED_BY: placement.LOOP_DRIVER}}, "spec": {}}
+    classes = [{"metadata": {"name": "loop"}, "driver": placement.LOOP_DRIVER, "deletionPolicy": "Delete"}]
+    assert placement.method_for(caches.add_claim("data"), volume, classes) == "Snapshot"
+    claim = caches.add_claim("data", volumeName="pv", volumeMode="Block")
+    assert placement.method_for(claim, volume, classes) == "Copy"
+    spec = mounting("data") | {"containers": [{"name": "app", "volumeDevices": [{"name": "v"}]}]}
+    assert placement.writing_nodes([{"metadata": {}, "spec": spec}], "data") == {"node1"}
+    caches.add_backup("new")
+    await caches.sync(loop)
+    assert caches.status("new")["claim"]["volumeMode"] == "Block"
 
 
 def test_volume_is_reached_on_a_node_that_can_mount_it(caches):

@@ -13,6 +13,7 @@ TEMPORARY = "restore-task"
 SOURCE = {"apiGroup": names.GROUP, "kind": "VolumeBackup", "name": "good"}
 ON_NODE = {"annotations": {SELECTED_NODE: "node1"}}
 GOOD = {"phase": "Succeeded", "repository": "main", "snapshotID": "id", "namespaceUID": "default", "sizeBytes": 5000}
+OF_BLOCK = {"claim": {"storage": "1Mi", "volumeMode": "Block"}}
 
 
 def owned_by(kind, uid):
@@ -65,6 +66,8 @@ async def test_claim_gets_a_restore_only_for_a_backup(caches, loop):
             lambda caches: caches.add_claim("copy", resources={"requests": {"storage": "1k"}}),
             ("Failed", "ClaimTooSmall"),
         ),
+        (lambda caches: caches.add_claim("copy", volumeMode="Block"), ("Failed", "WrongVolumeMode")),
+        (lambda caches: caches.add_backup("good", GOOD | OF_BLOCK), ("Failed", "WrongVolumeMode")),
         (lambda caches: caches.remove("BackupRepository", "main"), ("Pending", "NoRepository")),
         (lambda caches: caches.remove("VolumeBackup", "good"), ("Pending", "BackupNotFound")),
         (lambda caches: caches.add_backup("good", GOOD | {"phase": "Failed"}), ("Failed", "BackupFailed")),
@@ -79,6 +82,15 @@ async def test_restore_is_assigned_only_if_nothing_is_in_the_way(caches, loop, c
     change(caches)
     await caches.sync(loop, KEY)
     assert caches.state("task") == state
+
+
+async def test_the_backup_of_a_block_volume_is_restored_into_one(caches, loop):
+    caches.add_backup("good", GOOD | OF_BLOCK)
+    caches.add_claim("copy", ON_NODE, dataSourceRef=SOURCE, volumeMode="Block")
+    add_restore(caches)
+    await caches.sync(loop, KEY)
+    (claim,) = (body for _, plural, _, body in caches.client.writes if plural == "persistentvolumeclaims")
+    assert claim["spec"]["volumeMode"] == "Block"
 
 
 @pytest.mark.parametrize(("reason", "event_type"), [("WaitingForRepository", "Normal"), ("NoRepository", "Warning")])

@@ -138,7 +138,7 @@ function restore(history, backup) {
 }
 
 function newClaim(backup, name) {
-  const { labels, accessModes, storage, storageClassName, dockerVolume } = backup.status.claim;
+  const { labels, accessModes, volumeMode, storage, storageClassName, dockerVolume } = backup.status.claim;
   // Under another name, the claim must neither pass for the original by its labels, nor take its Docker volume.
   const hasOriginalName = name === backup.spec.claimName;
   const annotations = { [`${GROUP}/restore-now`]: "true" };
@@ -160,6 +160,7 @@ function newClaim(backup, name) {
       resources: { requests: { storage } },
       dataSourceRef: { apiGroup: GROUP, kind: "VolumeBackup", name: backup.metadata.name },
       ...(storageClassName && { storageClassName }),
+      ...(volumeMode && { volumeMode }),
     },
   };
 }

@@ -79,7 +79,9 @@ def test_a_release_records_the_plugin_api_and_nothing_else():
     assert {("windlass", "Store"), ("windlass.apis.resources", "ROLES"), ("windlass.typed", "Pod")} <= names
     assert ("windlass.plugin.hostfs.trees", "remove") in names  # a guide calls it as an attribute
     assert ("windlass.client", "split_key") in names  # an extension imports it
+    assert ("windlass.plugin.interfaces.scheduler", "PermitPlugin") in names  # an example implements it
     assert ("windlass.plugin.hostfs.trees", "BLOCK") not in names
+    assert ("windlass.plugin.interfaces.runtime", "ConnectionSimulating") not in names  # no guide teaches it
     assert [name for name in names if not dict(public_surface.describe(*name))] == []
 
 

@@ -44,7 +44,8 @@ def test_the_types_that_a_protocol_names_are_described_with_their_fields():
     values = set(filter(isclass, exported))
     server_types = vars(import_module("windlass.plugin.apiserver")).values()
     wanted = {cls for cls in server_types if isclass(cls) and cls.__module__ == "windlass.plugin.apiserver"}
-    wanted |= {cls for cls in values if getattr(cls, "_is_protocol", False) and cls.__module__ in modules}
+    protocols = {cls for cls in values if getattr(cls, "_is_protocol", False) and cls.__module__ in modules}
+    wanted |= {cls for cls in protocols if (cls.__module__, cls.__name__) in public_types.described()}
     wanted |= types_named_by(wanted, values)
     wanted |= types_named_by(wanted, values) & values
     names = {cls.__name__ for cls in wanted}

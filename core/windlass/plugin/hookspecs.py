@@ -270,8 +270,8 @@ def register_runtimes() -> Sequence[DriverRegistration]:
 
     The agent uses one as its default, and those that `extra_runtimes` names for RuntimeClasses.
 
-    `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching`, `PullReporting`
-    and `VolumeNaming`.
+    `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching` and
+    `PullReporting`.
 
     Built-in: `windlass_runtime.{docker,cri,process,hollow}.plugin`. Example: `examples/plugins/oci-runtime`.
     """
@@ -351,11 +351,7 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
     - `DevicePreferring`, to choose among the free devices.
     - `DevicePreStarting`, to allocate once per container, and prepare each start.
     - `NodeLabeling`, to label the Node.
-    - `FallbackOffering`, to give way to another driver of the same resource.
-    - `CdiResolving`, to replace the built-in reader of CDI specifications.
     - `VariableGuarding`, to override variables with which a pod could get devices.
-    - `DeviceBroker`, to serve other programs with a `DeviceAccess`.
-    - `ClaimPreparing`, to prepare each `ClaimedDevice` of a ResourceClaim.
 
     Built-in: `windlass_hostagent.plugin` (`files`), `windlass_devices.cdi.plugin`.
     """

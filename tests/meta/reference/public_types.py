@@ -1,7 +1,7 @@
 """The plugin API: which names belong to it, and their reference.
 
-A name of a public module belongs to it if a guide, hook, template, example or extension uses it, or if it is a
-Protocol. So do the types in the signatures of such a name. Signatures are copied from the source.
+A name of a public module belongs to it if a guide, hook, template, example or extension uses it. So do the types in
+the signatures of such a name. Signatures are copied from the source.
 """
 
 import ast
@@ -20,12 +20,12 @@ from windlass.typed import built_in
 ROOT = usage.ROOT
 MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout kinds objects objects.schedules "
-    "windlass_kinds.objects.* errors clock backoff logs aio tls commands documents operators typed "
+    "windlass_kinds.objects.* errors clock backoff logs aio tls commands operators typed "
     "plugin.apiserver plugin.formats plugin.traces "
     "plugin.node_workers plugin.contexts plugin.hostfs.* windlass_hostlib.hostnet.* "
     "testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.replay "
-    "windlass_dashboard windlass_diagnosis windlass_oci.platforms windlass_oci.pulls windlass_hostlib.workers "
+    "windlass_dashboard windlass_diagnosis windlass_hostlib.workers "
     "windlass_runtime.executor windlass_cluster.join_tokens windlass_cli.draining"
 )
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
@@ -34,6 +34,8 @@ RESOURCES = "windlass.apis.resources"
 TYPED_NAMES = ("ObjectList", "ObjectT", "ReadOnly")
 """The docstring of `windlass.typed` describes these, and its generated names."""
 DESCRIBED_WHOLE = ("windlass", "windlass.kinds", "windlass.plugin.apiserver")
+SCHEDULER = "windlass.plugin.interfaces.scheduler"
+"""The introduction of this module teaches its Protocols, which plugins implement without importing them."""
 SHOWN_BASES = {"windlass.kinds": ("windlass.apimachinery.schema", "ApiField")}
 """Base classes that are not public themselves, but whose arguments the public classes accept."""
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
@@ -224,10 +226,10 @@ def mentioned(key):
 def described():
     """Return (where, excerpt) for each definition that gets a full entry.
 
-    Those are the used ones, every Protocol, and every public type in their signatures or in the fields of such a type.
+    Those are the used ones, and every public type in their signatures or in the fields of such a type.
     """
     pending = [origin(module, name) for module in DESCRIBED_WHOLE for name in exported(module)]
-    pending += filter(is_protocol, homes())
+    pending += (key for key in homes() if key[0] == SCHEDULER and is_protocol(key))
     found = dict.fromkeys(pending, ("", "")) | api()
     pending = list(found)
     for key in pending:  # it grows

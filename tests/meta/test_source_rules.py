@@ -9,7 +9,7 @@ ROOT = Path(__file__).parents[2]
 SOURCE = [path for part in ("core", "hostagent", "plugins") for path in sorted((ROOT / part).rglob("*.py"))]
 FORBIDDEN_NAMES = {"utils", "helpers", "common", "base", "misc"}
 HTTP_LIBRARIES = {
-    "requests": ("windlass_network/acme/", "windlass_runtime/docker/sdk"),
+    "requests": ("windlass_network/acme/", "windlass_runtime/docker/sdk", "rollouts/machine/wheels.py"),
     "httptools": ("windlass/client/access/", "windlass/serving/", "/probes", "windlass_runtime/http_upgrade.py"),
     "python_socks": ("windlass/client/socks.py",),
     **dict.fromkeys(("h11", "httpcore", "httpx", "urllib3"), ()),

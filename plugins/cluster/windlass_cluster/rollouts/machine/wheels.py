@@ -4,15 +4,12 @@ import hashlib
 import shutil
 import zipfile
 from collections.abc import Callable, Iterable, Iterator
-from http.client import HTTPException
 from pathlib import Path, PurePosixPath
-from urllib.error import HTTPError
-from urllib.request import Request, urlopen
 
-from windlass import __version__
+import requests
+
 from windlass.config.helper_environment import WHEEL_SCRIPTS
 from windlass.files import atomic_file, make_directories, sync_directory, sync_file
-from windlass.tls import client_context
 from windlass_cluster.rollouts.model import File, RolloutError
 
 DOWNLOAD_SECONDS = 60.0
@@ -45,18 +42,11 @@ def download(directory: Path, from_store: Callable[[File], Iterable[bytes]], fil
 
 
 def _from_url(file: File) -> Iterator[bytes]:
-    if not file.url.startswith(("https://", "http://")):
-        raise RolloutError(f"cannot download {file.name}: its URL must start with https:// or http://")
     try:
-        request = Request(file.url, headers={"User-Agent": f"windlass/{__version__}"})  # noqa: S310 - checked above
-        with urlopen(request, timeout=DOWNLOAD_SECONDS, context=client_context()) as response:  # noqa: S310
-            while part := response.read(1 << 20):
-                yield part
-            if response.length:
-                raise ConnectionError("the connection was interrupted")
-    except (OSError, ValueError, HTTPException) as error:
-        if isinstance(error, HTTPError):
-            error.close()  # it holds the connection
+        with requests.get(file.url, stream=True, timeout=DOWNLOAD_SECONDS) as response:
+            response.raise_for_status()
+            yield from response.iter_content(1 << 20)
+    except requests.RequestException as error:
         raise RolloutError(f"cannot download {file.name}: {error}") from error
 
 

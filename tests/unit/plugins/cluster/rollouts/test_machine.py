@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.support.oidc import providing
+from tests.support.oidc import Documents, providing
 from tests.support.small_wheels import write_wheel
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.rollout_default import Default, note_new_machine
@@ -54,16 +54,25 @@ def test_a_file_with_another_hash_is_not_kept(tmp_path):
         download(tmp_path, lambda _file: [b"right"], replace(file, name="../sample.whl"))
 
 
-def test_a_large_file_comes_from_an_index_that_the_machine_trusts(tmp_path, monkeypatch):
+class Mirror(Documents):
+    def do_GET(self):
+        self.send_response(200 if self.headers["Authorization"] == "Basic YW5uOm9wZW4=" else 401)
+        self.end_headers()
+        self.wfile.write(b"12345")
+
+
+def test_a_large_file_comes_from_a_mirror_with_pips_ca_and_password(tmp_path, monkeypatch):
     with providing(tmp_path) as index:
-        index.documents["/sample.whl"] = 12345
+        index.RequestHandlerClass = Mirror
         file = File("sample.whl", hashlib.sha256(b"12345").hexdigest(), 5, f"{index.url}/sample.whl")
         with pytest.raises(RolloutError, match="certificate verify failed"):
             download(tmp_path, None, file)
-        monkeypatch.setenv("SSL_CERT_FILE", index.options["ca_file"])
-        for url, cause in ((f"{index.url}/missing", "503"), (tmp_path.as_uri(), "must start with https")):
+        monkeypatch.setenv("REQUESTS_CA_BUNDLE", index.options["ca_file"])
+        for url, cause in ((file.url, "401"), (tmp_path.as_uri(), "file:")):
             with pytest.raises(RolloutError, match=f"cannot download sample.whl: .*{cause}"):
                 download(tmp_path, None, replace(file, url=url))
+        monkeypatch.setenv("HOME", str(tmp_path))
+        (tmp_path / ".netrc").write_text("machine 127.0.0.1 login ann password open\n")
         assert download(tmp_path, None, file).read_bytes() == b"12345"
 
 

@@ -394,8 +394,9 @@ def install(requirements: Sequence[str]) -> None:
         )
         raise
     if not has_changed:
+        options = "--upgrade or " if installing.UPGRADING.isdisjoint(requirements) else ""
         click.echo(
-            "Nothing has changed there; to replace an installed version, pass --upgrade or --force-reinstall. "
+            f"Nothing has changed there; to replace an installed version, pass {options}--force-reinstall. "
             "A running cluster loads what is installed after `windlass restart`"
         )
         return

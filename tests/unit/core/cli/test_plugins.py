@@ -133,6 +133,8 @@ def test_install_runs_pip_quietly_by_default(monkeypatch):
     _tried, _resolved, installed, checked = commands
     assert (installed[:3], installed[-2:]) == (["pip", "install", "--quiet"], ["-v", "./mine"])
     assert checked == ["windlass.cli", "plugins", "check"]
+    assert "pass --upgrade or --force-reinstall" in last
+    assert "pass --force-reinstall" in run_windlass(["plugins", "install", "--upgrade", "./mine"]).output
 
 
 def test_install_uses_uv_where_there_is_no_pip_and_never_replaces_windlass(monkeypatch):

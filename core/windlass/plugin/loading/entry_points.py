@@ -48,13 +48,14 @@ def has_third_party_entry_points() -> bool:
 
 
 def check_sole_owner() -> None:
-    """Raise ConfigError if Windlass was installed over its former name, which installers do not notice."""
+    """Raise ConfigError if a distribution with Windlass's former name has its files too, which installers allow."""
     folders = list(_metadata_folders())
     for own in filter(_is_own, folders):
         prefix = f"{own.rpartition('/')[0]}/{FORMER_DISTRIBUTION}-"
-        if any(folder.startswith(prefix) and f"[{PROJECT}]" in _read(folder) for folder in folders):
+        if any(folder.startswith(prefix) and _read(folder) for folder in folders):  # not an upgrade's placeholder
             raise ConfigError(
                 f"the distributions {FORMER_DISTRIBUTION} and {OWN_DISTRIBUTION} own the same files in {sys.prefix}. "
+                "The first is a release before 0.7.0, or an unrelated project that a plugin depends on. "
                 f"Run `{sys.executable} -m pip uninstall {FORMER_DISTRIBUTION} {OWN_DISTRIBUTION}` (or `uv pip "
                 "uninstall`), and install Windlass again"
             )

@@ -50,9 +50,10 @@ def test_distribution_in_a_folder(tmp_path, monkeypatch, entry, folder, entry_po
     assert has_third_party_entry_points() is expected
 
 
-def test_two_distributions_with_the_same_files_are_reported(tmp_path, monkeypatch):
+@pytest.mark.parametrize("entry_points", [PLUGIN, "[console_scripts]\nwindlass = windlass.windlass:main\n"])
+def test_two_distributions_with_the_same_files_are_reported(tmp_path, monkeypatch, entry_points):
     monkeypatch.syspath_prepend(tmp_path)
-    install(tmp_path / "windlass-0.6.0.dist-info", PLUGIN)
+    install(tmp_path / "windlass-0.6.0.dist-info", entry_points)
     check_sole_owner()  # as during an upgrade, when the new release has its own folder
     install(tmp_path / "windlass_orchestrator-0.7.0.dist-info", PLUGIN)
     with pytest.raises(ConfigError, match="pip uninstall windlass windlass-orchestrator`"):

@@ -91,6 +91,6 @@ def test_plugin_is_installed_shown_restored_and_uninstalled(machine, laptop, tmp
     assert json.loads(machine("status -o json"))["clusterPlugins"]["plugins"][0]["machines"] == ["one"]
 
     uninstall = "plugins uninstall --cluster --settle-seconds 0 pools"
-    assert "pools.example.org exist" in laptop(uninstall, 1)
+    assert "kubectl delete pools.example.org" in laptop(uninstall, 1)
     laptop(f"delete -f {pool}")
     assert "Uninstalled from the cluster: pools" in laptop(uninstall)

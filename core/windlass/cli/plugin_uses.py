@@ -1,10 +1,10 @@
-"""Find the objects of other kinds that depend on a plugin: by a finalizer, a volume or a pod's spec.
+"""Find the objects that depend on a plugin: by their kind, a finalizer, a volume or a pod's spec.
 
 What a plugin provides is read from the PluginReports, because it need not be installed on this machine.
 """
 
 from collections import defaultdict
-from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Self
@@ -27,6 +27,8 @@ BUILT_IN_DOMAINS = (".kubernetes.io", ".k8s.io", ".windlass.dev", ".orphan", ".f
 MANAGER = "windlass-manager"
 """The field manager of every controller's writes."""
 DEFAULT_SCHEDULER = "default-scheduler"
+NEEDS_PLUGIN = "windlass.dev/needs-plugin"
+"""On an object of a third-party plugin's kind: another plugin, which implements a hook for that object."""
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 POD_SPECS = {
     resources.PODS: ("spec",),
@@ -91,14 +93,35 @@ async def read_reports(client: Client) -> list[Obj]:
     return [report async for report in _objects(client, resources.PLUGINREPORTS)]
 
 
-async def find_uses(client: Client, removed: Provided, kept: Provided) -> list[str]:
+async def find_objects(
+    client: Client, own: Sequence[Resource], others: Sequence[Resource], names: Collection[str]
+) -> list[str]:
+    """Return obstacles for the objects of the named plugins' `own` kinds, and for those of `others` that need them."""
+    found = []
+    for resource in own:
+        keys = [key_of(obj) async for obj in _objects(client, resource, metadata_only=True)]
+        if keys:
+            found.append(
+                f"{resource.qualified} {shortened(keys)} could be neither listed nor deleted without it (run "
+                f"`kubectl delete {resource.qualified} --all -A` while the plugin runs, or after you install it again)"
+            )
+    for resource in others:
+        objects = _objects(client, resource, metadata_only=True)
+        keys = [key_of(obj) async for obj in objects if annotations_of(obj).get(NEEDS_PLUGIN) in names]
+        if keys:
+            found.append(f"it is needed by {resource.qualified} {shortened(keys)}")
+    return found
+
+
+async def find_uses(client: Client, removed: Provided, kept: Provided, own: Sequence[Resource] = ()) -> list[str]:
     """Return an obstacle for each use of what is `removed`, and warn about what may be one. Raises ApiError.
 
-    `kept` is what the other third-party plugins provide.
+    `kept` is what the other third-party plugins provide. Finalizers on the plugin's `own` kinds are left out, because
+    those objects cannot be edited without it.
     """
     found = []
     if removed.names(*WRITERS):
-        found += await _find_finalizers(client, removed, kept)
+        found += _describe_finalizers(await _read_finalizers(client, own), removed, kept)
     if removed.volume_sources:
         found += await _find_volumes(client, removed.volume_sources)
     elif removed.names("volume_drivers"):
@@ -122,10 +145,10 @@ async def find_unhandled_finalizers(client: Client) -> list[str]:
     ]
 
 
-async def _find_finalizers(client: Client, removed: Provided, kept: Provided) -> list[str]:
+def _describe_finalizers(finalizers: Mapping[str, _Finalized], removed: Provided, kept: Provided) -> list[str]:
     """Only an Operator's finalizer names its owner. Another is the plugin's if nothing else can have added it."""
     found = []
-    for finalizer, objects in (await _read_finalizers(client)).items():
+    for finalizer, objects in finalizers.items():
         is_known = f".{finalizer.partition('/')[0]}".endswith(BUILT_IN_DOMAINS)
         has_other_source = is_known or objects.is_from_clients or kept.names(*WRITERS)
         if finalizer in removed.operator_finalizers or not has_other_source:
@@ -138,13 +161,14 @@ async def _find_finalizers(client: Client, removed: Provided, kept: Provided) ->
     return found
 
 
-async def _read_finalizers(client: Client) -> dict[str, _Finalized]:
-    """Return the finalizers on objects of all kinds. Warn about what cannot be listed."""
+async def _read_finalizers(client: Client, skipped: Sequence[Resource] = ()) -> dict[str, _Finalized]:
+    """Return the finalizers on objects of all other kinds. Warn about what cannot be listed."""
     discovery = await discover(client)
     unread = list(discovery.failures)
     found: dict[str, _Finalized] = defaultdict(_Finalized)
     for served in discovery.resources:
-        if not served.verbs >= {"list", "delete"}:
+        is_skipped = any(resource.qualified == served.resource.qualified for resource in skipped)
+        if is_skipped or not served.verbs >= {"list", "delete"}:
             continue
         try:
             async for obj in _objects(client, served.resource, metadata_only=True):

@@ -2,13 +2,11 @@
 
 import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from packaging.utils import canonicalize_name
 
-from windlass.apimachinery.meta import annotations_of, key_of
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.cli.connection import connect
@@ -16,10 +14,10 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.recall import recorded_options
 from windlass.cli.machine_plugins import MachinePlugins
-from windlass.cli.plugin_uses import USED_BY_OBJECTS, Provided, find_uses, read_reports, split_entries
+from windlass.cli.plugin_uses import USED_BY_OBJECTS, Provided, find_objects, find_uses, read_reports, split_entries
 from windlass.client.client import Client
 from windlass.config import Config
-from windlass.errors import NotFoundError, PluginError, WindlassError
+from windlass.errors import PluginError, WindlassError
 from windlass.plugin import hookspecs
 from windlass.plugin.files import module_name
 from windlass.plugin.introspection import REGISTERING_HOOKS, SPECS
@@ -30,10 +28,7 @@ from windlass.plugin.loading.records import FILE, PluginState, label
 from windlass.plugin.loading.requirements import find_needs
 from windlass.plugin.loading.selection import full_name
 from windlass.plugin.loading.shared_modules import find_shared_modules
-from windlass.plugin.reports.comparing import shortened
 
-NEEDS_PLUGIN = "windlass.dev/needs-plugin"
-"""On an object of a third-party plugin's kind: another plugin, which implements a hook for that object."""
 SELECTING_KEYS = {
     "runtime": "runtimes",
     "extra_runtimes": "runtimes",
@@ -102,11 +97,11 @@ def find_obstacles(
         return found
 
     async def check(client: Client) -> list[str]:
-        obstacles = [*await with_objects(client, own), *await objects_needing(client, others, names)]
+        obstacles = await find_objects(client, own, others, names)
         removed, kept = split_entries(await read_reports(client), names)
         if any(entry.get("fromCluster") for entry in removed):  # the cluster keeps its own copy
             return obstacles
-        return [*obstacles, *await find_uses(client, Provided.of(removed, drivers), Provided.of(kept))]
+        return [*obstacles, *await find_uses(client, Provided.of(removed, drivers), Provided.of(kept), own)]
 
     try:
         return [*found, *connect(data_dir, kubeconfig).run(check)]
@@ -212,28 +207,4 @@ def find_leftovers(manager: PluginManager, names: Collection[str], data_dir: Dat
     for option, group in (("runtime", "runtimes"), ("network", "network_drivers")):
         if f"{group}/{options.get(option)}" in drivers:
             found.append(f"the cluster was started with --{option} {options[option]}; give `windlass up` another")
-    return found
-
-
-async def with_objects(client: Client, resources: Sequence[Resource]) -> list[str]:
-    """Return an obstacle for each resource that has objects."""
-    found = []
-    for resource in resources:
-        with suppress(NotFoundError):  # the cluster has not loaded the plugin
-            if (await client.list(resource, limit=1, metadata_only=True))["items"]:
-                found.append(
-                    f"{resource.qualified} exist (`kubectl delete {resource.qualified} --all --all-namespaces`)"
-                )
-    return found
-
-
-async def objects_needing(client: Client, resources: Sequence[Resource], names: Collection[str]) -> list[str]:
-    """Return an obstacle for each resource with objects that need one of these plugins."""
-    found = []
-    for resource in resources:
-        with suppress(NotFoundError):  # the cluster has not loaded the resource's plugin
-            objects = (await client.list(resource, metadata_only=True))["items"]
-            needing = [key_of(obj) for obj in objects if annotations_of(obj).get(NEEDS_PLUGIN) in names]
-            if needing:
-                found.append(f"it is needed by {resource.qualified} {shortened(needing)}")
     return found

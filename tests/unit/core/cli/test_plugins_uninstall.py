@@ -13,7 +13,9 @@ SOURCE = """
 from marshmallow import Schema
 
 from windlass import hookimpl
+from windlass.apis.resources import CONFIGMAPS
 from windlass.kinds import ApiObject, KindDefinition, Strategy
+from windlass.operators import Operator
 
 
 class Note(ApiObject):
@@ -27,6 +29,16 @@ def register_kinds():
     names = {"kind": "Note", "plural": "notes", "singular": "note"}
     common = {"group": "example.org", "namespaced": True, "schema": Note, "strategy": Strategy(), **names}
     return [KindDefinition(version="v1", **common), KindDefinition(version="v1alpha1", served=False, **common)]
+
+
+@hookimpl
+def register_controllers():
+    operator = Operator("notes", CONFIGMAPS, label_selector="noted")
+    operator.on_delete(remove)
+    return [operator.registration()]
+
+
+async def remove(it): ...
 
 
 @hookimpl
@@ -58,13 +70,14 @@ def uninstall(tmp_path, *arguments):
 
 
 def test_objects_must_be_deleted_first(tmp_path, pip_calls, windlass_cluster_factory):
-    cluster = windlass_cluster_factory(plugins=["notes"], nodes=0, controllers=[])
-    cluster.apply(
-        {"apiVersion": "example.org/v1", "kind": "Note", "metadata": {"name": "a", "namespace": "kube-public"}}
-    )
-    with pytest.raises(PluginError, match=r"notes\.example\.org exist"):
+    cluster = windlass_cluster_factory(plugins=["notes"], nodes=0, controllers=["notes"])
+    metadata = {"name": "a", "namespace": "kube-public", "finalizers": ["operators.windlass.dev/notes"]}
+    cluster.apply({"apiVersion": "example.org/v1", "kind": "Note", "metadata": metadata})
+    with pytest.raises(PluginError, match=r"notes\.example\.org kube-public/a .* install it again") as raised:
         uninstall(tmp_path, "notes", "--kubeconfig", cluster.kubeconfig)
+    assert "kubectl edit" not in str(raised.value)  # which fails once the kind is no longer served
     assert pip_calls == []
+    cluster.patch("notes", "a", {"metadata": {"finalizers": None}}, "kube-public")
     cluster.delete("notes", "a", "kube-public")
     uninstall(tmp_path, "notes", "--kubeconfig", cluster.kubeconfig)
     assert pip_calls == ["windlass-notes"]
@@ -130,7 +143,7 @@ def test_a_plugin_without_kinds_is_uninstalled_without_the_api(tmp_path, pip_cal
 @pytest.mark.long
 @pytest.mark.usefixtures("pen")
 def test_a_plugin_that_an_object_needs_is_kept(tmp_path, pip_calls, windlass_cluster_factory):
-    cluster = windlass_cluster_factory(plugins=["notes"], nodes=0, controllers=[])
+    cluster = windlass_cluster_factory(plugins=["notes"], nodes=0, controllers=["notes"])
     for name, needed in {"a": "pen", "b": "pencil"}.items():
         metadata = {"name": name, "annotations": {"windlass.dev/needs-plugin": needed}}
         cluster.apply({"apiVersion": "example.org/v1", "kind": "Note", "metadata": metadata})

@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from windlass.apimachinery.types import Obj
-from windlass.cli.plugin_uses import Provided, find_uses, read_reports, split_entries
-from windlass.cli.uninstalling import objects_needing, with_objects
+from windlass.cli.plugin_uses import Provided, find_objects, find_uses, read_reports, split_entries
 from windlass.client import Client
 from windlass.client.discovery import discover
 from windlass.errors import ApiError, PluginError
@@ -43,9 +42,8 @@ async def find_obstacles(client: Client, plugin: Plugin) -> list[str]:
         served = (await discover(client)).resources
         own = [found.resource for found in served if found.kind in removed.names("kinds")]
         others = [found.resource for found in served if found.kind in kept.names("kinds")]
-        obstacles += await with_objects(client, own)
-        obstacles += await objects_needing(client, others, plugin.entry_points)
-        obstacles += await find_uses(client, removed, kept)
+        obstacles += await find_objects(client, own, others, plugin.entry_points)
+        obstacles += await find_uses(client, removed, kept, own)
     except ApiError as error:
         return [f"cannot check whether {plugin.name} is in use: {error}"]
     return obstacles

@@ -154,8 +154,7 @@ async def test_only_objects_of_the_plugins_kinds_keep_it_installed(monkeypatch):
     client.list.return_value = {"items": [{"spec": {"process": "apiserver", "plugins": [entry, other]}}]}
     served = [SimpleNamespace(kind=kind, resource=kind) for kind in ("Thing", "Other", "Pod")]
     monkeypatch.setattr(removal, "discover", AsyncMock(return_value=SimpleNamespace(resources=served)))
-    monkeypatch.setattr(removal, "with_objects", AsyncMock(side_effect=lambda _client, resources: resources))
-    monkeypatch.setattr(removal, "objects_needing", AsyncMock(side_effect=lambda _client, resources, _: resources))
+    monkeypatch.setattr(removal, "find_objects", AsyncMock(side_effect=lambda _client, own, others, _: own + others))
     assert await removal.find_obstacles(client, Plugin("demo", "1", entry_points=("demo",))) == ["Thing", "Other"]
 
 

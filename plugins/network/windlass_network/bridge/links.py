@@ -26,11 +26,6 @@ from windlass_network.netlink import LOOPBACK, MISSING, add_address, ignoring, i
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
-
-# The type and metric of the routes for the cluster's ranges that a host may still have.
-UNREACHABLE = 7
-UNREACHABLE_METRIC = 4_278_198_272
-
 NO_MASTER = 0xFFFFFFFF
 """Filters a dump to links without a master, since Linux 5.15. An older kernel returns none."""
 NODE_MARK = "windlass-node:"
@@ -104,7 +99,6 @@ def _mark(state_dir: str) -> str:
 
 def ensure_bridge(netlink: Any, plan: NodePlan, mtu: int, state_dir: str) -> int:
     """Create the bridge with its addresses, and return its index."""
-    _remove_unreachable_routes(netlink)
     index = index_of(plan.bridge)
     if index is None:
         with ignoring(errno.EEXIST):
@@ -138,14 +132,6 @@ def _addresses(netlink: Any, index: int, like: Iterable[str] = ("0.0.0.0/0", "::
     families = {socket.AF_INET6 if ":" in address else socket.AF_INET for address in like}
     found = (entry for family in families for entry in netlink.get_addr(family=family, index=index))
     return {f"{entry.get_attr('IFA_ADDRESS')}/{entry['prefixlen']}" for entry in found}
-
-
-def _remove_unreachable_routes(netlink: Any) -> None:
-    for family in (socket.AF_INET, socket.AF_INET6):
-        for route in list(netlink.get_routes(family=family, type=UNREACHABLE)):
-            if route.get_attr("RTA_PRIORITY") == UNREACHABLE_METRIC and route["dst_len"]:
-                target = f"{route.get_attr('RTA_DST')}/{route['dst_len']}"
-                netlink.route("del", dst=target, type="unreachable", priority=UNREACHABLE_METRIC)
 
 
 def _kind(link: Any) -> str:
@@ -314,4 +300,3 @@ def remove_node(netlink: Any, bridge: str) -> None:
     """Remove the bridge and its pods' links."""
     collect(netlink, bridge, ())
     remove_link(netlink, bridge)
-    _remove_unreachable_routes(netlink)

@@ -47,9 +47,8 @@ def table_name(bridge: str) -> str:
 
 
 def removal(bridge: str) -> str:
-    """Return the commands that remove the table if it exists, also under the other name that a host may still have."""
-    names = table_name(bridge), f"windlass-masquerade-{bridge}"
-    return "".join(f"table inet {name}\ndelete table inet {name}\n" for name in names)
+    """Return the commands that remove the table if it exists."""
+    return f"table inet {table_name(bridge)}\ndelete table inet {table_name(bridge)}\n"
 
 
 def ruleset(plan: TablePlan, host: HostRoutes) -> str:

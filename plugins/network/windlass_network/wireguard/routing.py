@@ -17,7 +17,7 @@ from windlass_network.netlink import MISSING, ignoring
 from windlass_network.wireguard.plan import Member
 
 PROTOCOL = 89
-"""It marks these routes as Windlass's. A host's existing rules may have it too."""
+"""It marks these routes as Windlass's."""
 KERNEL_PROTOCOL = 2
 """The rules have it, because systemd-networkd deletes those of any other protocol whenever it configures a link.
 
@@ -64,9 +64,10 @@ class Rule(NamedTuple):
     dport_range: str | None = None
     goto: int | None = None
 
-    def arguments(self, protocol: int = KERNEL_PROTOCOL) -> dict[str, Any]:
+    def arguments(self) -> dict[str, Any]:
         """Return the arguments of a request."""
-        return {name: value for name, value in self._asdict().items() if value is not None} | {"protocol": protocol}
+        given = {name: value for name, value in self._asdict().items() if value is not None}
+        return given | {"protocol": KERNEL_PROTOCOL}
 
 
 def plan_routes(
@@ -130,26 +131,17 @@ def plan_rules(
 
 
 def sync_rules(netlink: Any, wanted: Sequence[Rule]) -> None:
-    """Install exactly these rules. Outdated ones stay until their replacements exist."""
+    """Install exactly these rules."""
     messages = [message for family in FAMILIES.values() for message in netlink.get_rules(family)]
-    present = _own_rules(messages, KERNEL_PROTOCOL)
-    _delete_rules(netlink, present - set(wanted), KERNEL_PROTOCOL)
+    rules = (_rule_of(message) for message in messages if message.get("protocol") == KERNEL_PROTOCOL)
+    present = {rule for rule in rules if (rule.priority, rule.action, rule.table or rule.goto) in OWN_RULES}
+    for rule in sorted(present - set(wanted), key=lambda rule: rule.priority != MACHINES):
+        with ignoring(*MISSING):
+            netlink.rule("del", **rule.arguments())
     for rule in wanted:
         if rule not in present:
             with ignoring(errno.EEXIST):
                 netlink.rule("add", **rule.arguments())
-    _delete_rules(netlink, _own_rules(messages, PROTOCOL), PROTOCOL)
-
-
-def _own_rules(messages: Sequence[Any], protocol: int) -> set[Rule]:
-    rules = (_rule_of(message) for message in messages if message.get("protocol") == protocol)
-    return {rule for rule in rules if (rule.priority, rule.action, rule.table or rule.goto) in OWN_RULES}
-
-
-def _delete_rules(netlink: Any, rules: Collection[Rule], protocol: int) -> None:
-    for rule in sorted(rules, key=lambda rule: rule.priority != MACHINES):
-        with ignoring(*MISSING):
-            netlink.rule("del", **rule.arguments(protocol))
 
 
 def _rule_of(message: Any) -> Rule:

@@ -3,6 +3,7 @@
 import socket
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pyroute2 import IPRoute
@@ -71,28 +72,10 @@ def netlink():
         yield netlink
 
 
-class Observed:
-    """Records the paths after each change of a rule."""
-
-    def __init__(self, netlink):
-        self._netlink = netlink
-        self.get_rules = netlink.get_rules
-        self.paths = []
-
-    def rule(self, command, **arguments):
-        self._netlink.rule(command, **arguments)
-        self.paths.append(paths())
-
-
-def test_the_rules_of_an_earlier_release_are_replaced_without_a_gap(netlink):
-    for rule in RULES:
-        netlink.rule("add", **rule.arguments() | {"protocol": 89})
-    before = ip("-details rule")
-    observed = Observed(netlink)
-    routing.sync_rules(observed, RULES)
-    routing.sync_rules(observed, RULES)
-    assert ip("-details rule") == before.replace("proto 89", "proto kernel")
-    assert observed.paths == [PATHS] * 2 * len(RULES)
+def test_installed_rules_are_not_touched(netlink):
+    routing.sync_rules(netlink, RULES)
+    routing.sync_rules(SimpleNamespace(get_rules=netlink.get_rules), RULES)
+    assert paths() == PATHS
 
 
 def test_only_the_rules_of_windlass_are_removed(netlink):
@@ -101,7 +84,6 @@ def test_only_the_rules_of_windlass_are_removed(netlink):
     ip("rule add priority 8473 table 8474 protocol static")
     before = ip("-details rule")
     routing.sync_rules(netlink, RULES)
-    ip("rule add priority 8470 table 8473 protocol 89")
     routing.sync_rules(netlink, ())
     assert ip("-details rule") == before
 

@@ -2,19 +2,15 @@
 
 from windlass import AdmissionRequest
 from windlass.errors import ForbiddenError
+from windlass_admission.phases import Validating
 from windlass_kinds.objects.pods import missing_on, required_for_scheduling, required_for_update
 
 
-class NodeDeclaredFeatureValidator:
+class NodeDeclaredFeatureValidator(Validating):
     """Covers what the scheduler's filter does not see: `spec.nodeName`, other schedulers, and changes to bound pods."""
 
     name = "NodeDeclaredFeatureValidator"
-    keeps_schema = True
-    admits = ()
     validates = ("pods", "pods/binding", "pods/resize", "pods/ephemeralcontainers")
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Raise 403 if the pod's node exists and lacks a feature."""

@@ -2,19 +2,19 @@
 
 from windlass import AdmissionRequest, ObjView
 from windlass.objects import annotations_of
+from windlass_admission.phases import Mutating
 
 CLASSES = "ingressclasses.networking.k8s.io"
 IS_DEFAULT = "ingressclass.kubernetes.io/is-default-class"
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 
 
-class DefaultIngressClass:
+class DefaultIngressClass(Mutating):
     """Sets the default class in new Ingresses that name none."""
 
     name = "WindlassDefaultIngressClass"  # an installed plugin may have Kubernetes' name
     keeps_schema = True
     admits = ("ingresses.networking.k8s.io",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Set `spec.ingressClassName`. If there are several default classes, the newest is used."""
@@ -30,9 +30,6 @@ class DefaultIngressClass:
             defaults.sort(key=lambda metadata: str(metadata["name"]))
             newest = max(defaults, key=lambda metadata: str(metadata.get("creationTimestamp") or ""))
             request.obj["spec"] = {**spec, "ingressClassName": newest["name"]}
-
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
 
 
 def _is_default(ingress_class: ObjView) -> bool:

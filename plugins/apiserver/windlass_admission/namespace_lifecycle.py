@@ -2,19 +2,15 @@
 
 from windlass import AdmissionRequest
 from windlass.errors import NAMESPACE_TERMINATING, ErrorDetails, FieldError, ForbiddenError, NotFoundError
+from windlass_admission.phases import Validating
 
 PROTECTED = frozenset({"default", "kube-system", "kube-public"})
 
 
-class NamespaceLifecycle:
+class NamespaceLifecycle(Validating):
     """Rejects creates in a missing or terminating namespace, and the deletion of system namespaces."""
 
     name = "NamespaceLifecycle"
-    keeps_schema = True
-    admits = ()
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject with 404 for a missing namespace, 403 for a terminating or a protected one."""

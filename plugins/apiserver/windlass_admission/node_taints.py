@@ -2,17 +2,17 @@
 
 from windlass import AdmissionRequest
 from windlass.apimachinery.meta import is_ready
+from windlass_admission.phases import Mutating
 
 NOT_READY = {"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}
 
 
-class TaintNodesByCondition:
+class TaintNodesByCondition(Mutating):
     """Taints a new Node, unless it registers as Ready."""
 
     name = "TaintNodesByCondition"
     keeps_schema = True
     admits = ("nodes",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Add the `not-ready` taint."""
@@ -24,6 +24,3 @@ class TaintNodesByCondition:
         taints = node["spec"].setdefault("taints", [])
         if not any(NOT_READY.items() <= taint.items() for taint in taints):
             taints.append(dict(NOT_READY))
-
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""

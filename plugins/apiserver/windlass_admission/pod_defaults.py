@@ -4,6 +4,7 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError
 from windlass.objects import get_controller_of
+from windlass_admission.phases import Mutating
 
 BUILTIN_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
 PRIORITY_CLASSES = "priorityclasses.scheduling.k8s.io"
@@ -15,13 +16,12 @@ def _writes_pod(request: AdmissionRequest) -> bool:
     return request.resource == "pods" and not request.subresource and not request.group
 
 
-class Priority:
+class Priority(Mutating):
     """Resolves `priorityClassName` to a number; a Pod may not set the number itself."""
 
     name = "Priority"
     keeps_schema = True
     admits = ("pods",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Fill `spec.priority`, `spec.preemptionPolicy` and, from the global default, `spec.priorityClassName`."""
@@ -55,9 +55,6 @@ class Priority:
         spec["priority"] = value
         spec.setdefault("preemptionPolicy", policy)
 
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
-
     def _resolve(self, request: AdmissionRequest, spec: dict[str, Any], name: str) -> tuple[int, str]:
         if name:
             found = request.reader.get(PRIORITY_CLASSES, "", name)
@@ -72,13 +69,12 @@ class Priority:
         return int(found["value"]), str(found.get("preemptionPolicy", "PreemptLowerPriority"))
 
 
-class DefaultTolerations:
+class DefaultTolerations(Mutating):
     """Lets a Pod tolerate a lost node for 300 s, unless it has its own tolerations for that."""
 
     name = "DefaultTolerationSeconds"
     keeps_schema = True
     admits = ("pods",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Add the two tolerations if they are missing."""
@@ -94,6 +90,3 @@ class DefaultTolerations:
                 tolerations.append(
                     {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": NODE_LOST_SECONDS}
                 )
-
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""

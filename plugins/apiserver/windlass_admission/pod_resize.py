@@ -2,19 +2,15 @@
 
 from windlass import AdmissionRequest
 from windlass.errors import ErrorDetails, FieldError, ForbiddenError
+from windlass_admission.phases import Validating
 from windlass_kinds.objects.pods import pod_requests, resource_amount
 
 
-class PodResizeValidator:
+class PodResizeValidator(Validating):
     """Compares with the whole node. A resize that only has to wait for other pods is deferred by the node."""
 
     name = "PodResizeValidator"
-    keeps_schema = True
-    admits = ()
     validates = ("pods/resize",)
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Raise 403 if the pod would request more CPU or memory than its node can allocate."""

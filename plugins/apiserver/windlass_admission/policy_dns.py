@@ -1,6 +1,7 @@
 """Warns of a NetworkPolicy whose egress rules leave out DNS, which is rarely intended."""
 
 from windlass import AdmissionRequest
+from windlass_admission.phases import Validating
 from windlass_kinds.objects.access import DnsPeer
 
 POLICIES = "networkpolicies.networking.k8s.io"
@@ -10,16 +11,11 @@ BLOCKED = (
 )
 
 
-class PolicyDnsWarning:
+class PolicyDnsWarning(Validating):
     """Never rejects a request."""
 
     name = "windlass-policy-dns"
-    keeps_schema = True
-    admits = ()
     validates = (POLICIES,)
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only warns."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Warn, unless the policy denies everything, or it or another one for the same pods allows DNS."""

@@ -6,22 +6,18 @@ from typing import Any
 from windlass import AdmissionRequest, ObjView
 from windlass.errors import ErrorDetails, FieldError, InvalidError
 from windlass.objects import labels_of
+from windlass_admission.phases import Validating
 
 GROUP = "resource.k8s.io"
 LABEL = "resource.kubernetes.io/admin-access"
 NOT_LABELLED = f"Forbidden: admin access to devices requires the `{LABEL}: true` label on the containing namespace"
 
 
-class ResourceClaimAdminAccess:
+class ResourceClaimAdminAccess(Validating):
     """Rejects `adminAccess` in a new claim, template or allocation, unless the namespace has the label."""
 
     name = "ResourceClaimAdminAccess"
-    keeps_schema = True
-    admits = ()
     validates = (f"resourceclaims.{GROUP}", f"resourceclaims.{GROUP}/status", f"resourceclaimtemplates.{GROUP}")
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Raise InvalidError, as Kubernetes' validation does."""

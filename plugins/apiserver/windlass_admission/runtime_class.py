@@ -1,17 +1,17 @@
 """RuntimeClass: add a class's overhead, node selector and tolerations to the pods that use it."""
 
 from windlass import AdmissionRequest, ForbiddenError, Obj
+from windlass_admission.phases import Mutating
 
 CLASSES = "runtimeclasses.node.k8s.io"
 
 
-class RuntimeClass:
+class RuntimeClass(Mutating):
     """Rejects a new Pod whose class does not exist, or that conflicts with its class."""
 
     name = "RuntimeClass"
     keeps_schema = True
     admits = ("pods",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Fill `spec.overhead`, `spec.nodeSelector` and `spec.tolerations`. Raises ForbiddenError."""
@@ -29,9 +29,6 @@ class RuntimeClass:
             raise _rejected(request, f'RuntimeClass "{name}" not found')
         _set_overhead(request, spec, (found.get("overhead") or {}).get("podFixed"))
         _schedule(request, spec, found.get("scheduling") or {})
-
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
 
 
 def _rejected(request: AdmissionRequest, why: str) -> ForbiddenError:

@@ -6,6 +6,7 @@ from typing import Any
 from windlass import AdmissionRequest, ForbiddenError, Obj
 from windlass.apimachinery.names import MIRROR_ANNOTATION, ROOT_CA
 from windlass.objects import annotations_of
+from windlass_admission.phases import Mutating
 from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 
 DEFAULT = "default"
@@ -16,13 +17,12 @@ TOKEN_SECONDS = 3607
 """Kubernetes' value: about an hour, and distinct from any lifetime that a user would request."""
 
 
-class ServiceAccount:
+class ServiceAccount(Mutating):
     """Sets a pod's service account, `default` if it names none, and adds that account's token and pull secrets."""
 
     name = "ServiceAccount"
     keeps_schema = True
     admits = ("pods",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Fill the account's name, its pull secrets and its volume.
@@ -56,9 +56,6 @@ class ServiceAccount:
             spec["imagePullSecrets"] = [dict(reference) for reference in account["imagePullSecrets"]]
         if mounts_token(spec, account):
             add_volume(spec)
-
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
 
 
 def mounts_token(spec: Mapping[str, Any], account: Mapping[str, Any]) -> bool:

@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError
 from windlass.objects import annotations_of, compare_quantities
+from windlass_admission.phases import Mutating, Validating
 from windlass_kinds.objects.local_storage import HOSTPATH_PROVISIONER, LOCAL_PROVISIONERS, NEEDS_LOCAL
 from windlass_kinds.objects.volumes import BETA_CLASS, is_default_class, requested_storage, storage_class_of
 
@@ -24,13 +25,12 @@ def _is(request: AdmissionRequest, operation: str, *resources: str) -> bool:
     return same and request.resource in resources and request.obj is not None
 
 
-class StorageObjectInUseProtection:
+class StorageObjectInUseProtection(Mutating):
     """Adds a finalizer to claims, volumes and attributes classes, so that they are not deleted while in use."""
 
     name = "StorageObjectInUseProtection"
     keeps_schema = True
     admits = tuple(FINALIZERS)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Add the finalizer. A controller removes it."""
@@ -41,17 +41,13 @@ class StorageObjectInUseProtection:
         if finalizer and finalizer not in found:
             request.obj["metadata"]["finalizers"] = [*found, finalizer]
 
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
 
-
-class DefaultStorageClass:
+class DefaultStorageClass(Mutating):
     """Sets the default class in claims that have none."""
 
     name = "DefaultStorageClass"
     keeps_schema = True
     admits = ("persistentvolumeclaims",)
-    validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
         """Set `spec.storageClassName`. If there are several default classes, the newest is used."""
@@ -71,24 +67,16 @@ class DefaultStorageClass:
             newest = max(defaults, key=lambda c: str(c["metadata"].get("creationTimestamp") or ""))
             spec["storageClassName"] = _name(newest)
 
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
-
 
 def _name(obj: Mapping[str, Any]) -> str:
     return str(obj["metadata"]["name"])
 
 
-class PersistentVolumeClaimResize:
+class PersistentVolumeClaimResize(Validating):
     """Allows a claim to grow only if its class allows expansion."""
 
     name = "PersistentVolumeClaimResize"
-    keeps_schema = True
-    admits = ()
     validates = ("persistentvolumeclaims",)
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject a larger request where the class does not allow expansion. Raises ForbiddenError."""

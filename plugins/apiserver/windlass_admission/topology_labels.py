@@ -5,17 +5,17 @@ from collections.abc import Mapping
 from windlass import AdmissionRequest
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.authn import ObjectReader
+from windlass_admission.phases import Mutating
 
 TOPOLOGY_LABELS = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 
-class TopologyLabels:
+class TopologyLabels(Mutating):
     """Copies the labels into a Binding, or into a new pod that names its node."""
 
     name = "windlass-topology-labels"
     keeps_schema = True
     admits = ("pods", "pods/binding")
-    validates = ()
 
     def __init__(self) -> None:
         self._by_node: dict[str, Mapping[str, str]] = {}
@@ -51,9 +51,6 @@ class TopologyLabels:
         if labels is not None:  # no change would ever remove the entry of a node that does not exist
             self._by_node[node_name] = labels
         return labels
-
-    def validate(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only mutates."""
 
 
 def _read_labels(reader: ObjectReader, node_name: str | None) -> Mapping[str, str] | None:

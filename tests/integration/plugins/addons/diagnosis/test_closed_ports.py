@@ -7,10 +7,18 @@ from tests.support.closed_ports import OPEN_8080, input_filter, record_of
 from tests.support.command_line import run_windlass
 from tests.support.workloads import service, workload
 from windlass.apis.resources import NODES
+from windlass_compose.facts import inspection
 
 pytestmark = pytest.mark.windlass(virtual_clock=True)
 CLOSED = "is closed to other machines by the firewall of node node1"
 UNPUBLISH = "If no other machine needs it, do not publish it, or only on 127.0.0.1."
+
+
+@pytest.fixture(autouse=True)
+def _no_wait_for_images(monkeypatch):
+    """While the clock stands still, a node may not respond to Compose's inspection of an image."""
+    monkeypatch.setattr(inspection, "RESPONSE_SECONDS", 0)
+    monkeypatch.setattr(inspection, "BUSY_SECONDS", 0)
 
 
 def set_firewall(case, *rules):

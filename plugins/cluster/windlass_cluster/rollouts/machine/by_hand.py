@@ -9,14 +9,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from pathlib import Path
 
-from packaging.utils import canonicalize_name
-
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import ProcessRecord, is_server
 from windlass.config.cluster_plugins import read_entries
 from windlass.config.interpreter import OWN_PYTHON
-from windlass.distributions import installed_distributions
-from windlass.version import FORMER_DISTRIBUTION, OWN_DISTRIBUTION, __version__, commit, describe
+from windlass.plugin.loading.requirements import read_packages
+from windlass.version import FORMER_DISTRIBUTION, __version__, commit, describe
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts import wire
@@ -67,7 +65,7 @@ def _check_own_plugins(processes: ProcessTable) -> None:
     own = _plugins_in(sys.path)
     for prefix in {Path(record.command[0]).parents[1] for record in _servers(processes)}:
         sites = prefix.glob("lib/python*/site-packages")
-        missing = ", ".join(sorted(_plugins_in(map(str, sites)) - own))
+        missing = ", ".join(sorted(_plugins_in(map(str, sites)) - own - {FORMER_DISTRIBUTION}))
         if missing:
             raise RolloutError(
                 f"nothing was changed: {prefix} has plugins that {sys.prefix} lacks: {missing}. Install them with "
@@ -77,11 +75,7 @@ def _check_own_plugins(processes: ProcessTable) -> None:
 
 
 def _plugins_in(path: Iterable[str]) -> set[str]:
-    distributions = installed_distributions(path)
-    names: set[str] = {
-        canonicalize_name(one.name) for one in distributions if one.entry_points.select(group="windlass")
-    }
-    return names - {OWN_DISTRIBUTION, FORMER_DISTRIBUTION}
+    return {name for name, package in read_packages(path).items() if package.is_third_party_plugin}
 
 
 def runs_other_python(processes: ProcessTable) -> bool:

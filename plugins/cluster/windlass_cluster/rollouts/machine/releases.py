@@ -6,11 +6,10 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-from packaging.requirements import InvalidRequirement, Requirement
-from packaging.utils import canonicalize_name, parse_wheel_filename
+from packaging.utils import parse_wheel_filename
 
 from windlass.config.interpreter import OWN_PYTHON
-from windlass.distributions import installed_distributions
+from windlass.plugin.loading.requirements import direct_needs, read_packages
 from windlass.version import __version__, commit
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.resolving.environments import Build, Environment, describe_environment, find_mismatch
@@ -129,21 +128,15 @@ def choose_build(builds: Sequence[Build], environment: Environment) -> Build:
 
 def check_dependents(site: Path, release: Path) -> None:
     """Raise RolloutError if a distribution that stays in `site` rejects the version of one in `release`."""
-    versions = {canonicalize_name(new.name): new.version for new in installed_distributions([str(release)])}
-    for installed in installed_distributions([str(site)]):
-        if canonicalize_name(installed.name or "") in versions:
+    new = read_packages([str(release)])
+    for package in read_packages([str(site)]).values():
+        if package.name in new:
             continue
-        for text in installed.requires or ():
-            try:
-                needed = Requirement(text)
-            except InvalidRequirement:
-                continue
-            version = versions.get(canonicalize_name(needed.name))
-            applies = needed.marker is None or needed.marker.evaluate({"extra": ""})
-            if version and applies and not needed.specifier.contains(version, prereleases=True):
+        for need in direct_needs(package, package):
+            if need.name in new and not need.is_met(new):
                 raise RolloutError(
-                    f"{installed.name} {installed.version} needs {text}, but the upgrade installs {version}; "
-                    f"upgrade or uninstall {installed.name} first"
+                    f"{need}, but the upgrade installs {new[need.name].version}; "
+                    f"upgrade or uninstall {package.name} first"
                 )
 
 

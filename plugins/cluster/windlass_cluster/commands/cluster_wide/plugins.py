@@ -19,11 +19,11 @@ from windlass.cli.plugin_uses import find_unhandled_finalizers
 from windlass.config.text import read_text
 from windlass.errors import ApiError, BadRequestError, ConfigError, PluginError
 from windlass.plugin.reports.comparing import shortened
-from windlass_cluster.commands.cluster_wide.session import call, follow
+from windlass_cluster.commands.cluster_wide.session import call, follow, is_resumed
 from windlass_cluster.commands.options import connection_options
 from windlass_cluster.resolving.platforms import OLDEST_GLIBC, Platform
 from windlass_cluster.resolving.resolver import Resolver
-from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
+from windlass_cluster.rollouts.client import Machine, Rollouts
 from windlass_cluster.rollouts.machine.wheels import download
 from windlass_cluster.rollouts.model import LEFT, SETTLE_SECONDS, Change, File, Plugin, Rollout, RolloutError, files_of
 from windlass_cluster.rollouts.plugins import effects, removal, transfer
@@ -90,7 +90,8 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
     with Resolver(_pip_options(options)) as resolver:
         requests = [resolver.request(text) for text in requirements]
         description = f"install {' '.join(request.source for request in requests)}"
-        before = _wait_for_same(connection, description)
+        latest = call(connection, Rollouts.read)
+        before = follow(connection, latest) if is_resumed(latest, description) else latest
         machines = _check_machines(connection)
         targets = [machine for machine in machines if machine.report.accepts and machine.report.environment]
         groups = [targets, _later_machines(targets, options)]
@@ -140,11 +141,10 @@ def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int,
     their drivers. Remaining objects return after a reinstall, unless their namespace is deleted.
     """
     description = f"uninstall {' '.join(names)}"
-    earlier = call(connection, Rollouts.read)
-    before = _wait_for_same(connection, description)
-    is_resumed = earlier.is_active and earlier.change.description == description
-    # The resumed rollout may have been rolled back between the two reads.
-    if not is_resumed or any(removal.find_plugin(before.installed, name) for name in names):
+    before = call(connection, Rollouts.read)
+    if is_resumed(before, description):
+        follow(connection, before)
+    else:
         removed = [_installed_plugin(before, name) for name in names]
         remaining = [plugin for plugin in before.installed if plugin not in removed]
         removal.check_unneeded(removed, remaining)
@@ -189,16 +189,6 @@ def _read_sections(path: Path | None) -> dict[str, Any] | None:
     except TypeError:
         raise ConfigError(f"{path}: the cluster cannot store a date or a time; write it as a string") from None
     return tables
-
-
-def _wait_for_same(connection: Connection, description: str) -> Rollout:
-    """Return the latest rollout. If an earlier run of this command started it, follow it to its end first."""
-    rollout = call(connection, Rollouts.read)
-    if rollout.is_active and rollout.change.description == description:
-        output.progress(f"Following the rollout in progress: {description}")
-        rollout = follow(connection, rollout)
-    check_idle(rollout)
-    return rollout
 
 
 def _check_machines(connection: Connection) -> list[Machine]:

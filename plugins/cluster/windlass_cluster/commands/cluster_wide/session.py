@@ -6,7 +6,7 @@ from functools import partial
 from windlass.cli.connection import Connection
 from windlass.cli.local import output
 from windlass.errors import ForbiddenError
-from windlass_cluster.rollouts.client import Rollouts
+from windlass_cluster.rollouts.client import Rollouts, check_idle
 from windlass_cluster.rollouts.model import Rollout, RolloutError
 from windlass_cluster.rollouts.progress import show_progress
 
@@ -20,6 +20,15 @@ def call[T](connection: Connection, work: Callable[[Rollouts], Awaitable[T]]) ->
             "only the group system:masters may change the cluster's machines; "
             f"use the administrator's kubeconfig ({error})"
         ) from None
+
+
+def is_resumed(rollout: Rollout, description: str) -> bool:
+    """Return whether that change is in progress. Raises RolloutError if another one is."""
+    if rollout.is_active and rollout.change.description == description:
+        output.progress(f"Following the rollout in progress: {description}")
+        return True
+    check_idle(rollout)
+    return False
 
 
 def follow(connection: Connection, rollout: Rollout) -> Rollout:

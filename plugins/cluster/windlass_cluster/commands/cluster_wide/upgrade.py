@@ -16,11 +16,11 @@ from windlass.errors import ConfigError, PluginError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.backup import PASSPHRASE_VARIABLE, backup, passphrase_option
 from windlass_cluster.commands.cluster_wide.bundles import is_bundle, load_bundle
-from windlass_cluster.commands.cluster_wide.session import call, follow
+from windlass_cluster.commands.cluster_wide.session import call, follow, is_resumed
 from windlass_cluster.resolving.resolution import Resolution
 from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.resolving.wheels import Wheel
-from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
+from windlass_cluster.rollouts.client import Machine, Rollouts
 from windlass_cluster.rollouts.model import LEFT, SETTLE_SECONDS, Change, Rollout, RolloutError
 from windlass_cluster.rollouts.progress import SKIPPED
 from windlass_cluster.rollouts.upgrade.checks import (
@@ -86,7 +86,7 @@ def upgrade(  # noqa: PLR0913 - one per option
         target = Release.of_wheel(wheel)
         description = f"the upgrade to Windlass {target}"
         rollout = before
-        if not _is_resumed(before, description):
+        if not is_resumed(before, description):
             machines = _read_machines(connection)
             if if_outdated and is_up_to_date(machines, target):
                 _summarize_unchanged(machines, target)
@@ -105,21 +105,12 @@ def restart_cluster(connection: Connection, settle_seconds: int) -> None:
     change = Change(RESTART, "the restart of all machines", settle_seconds=settle_seconds)
     before = call(connection, Rollouts.read)
     rollout = before
-    if not _is_resumed(before, change.description):
+    if not is_resumed(before, change.description):
         machines = _read_machines(connection)
         check_restart(machines)
         rollout = call(connection, lambda rollouts: rollouts.start(change, machines, after=before))
     finished = follow(connection, rollout)
     _summarize(finished, "restarted", "run `windlass restart` there if it has kept running")
-
-
-def _is_resumed(rollout: Rollout, description: str) -> bool:
-    """Return whether that change is in progress. Raises RolloutError if another one is."""
-    if rollout.is_active and rollout.change.description == description:
-        progress(f"Following {description}, which is in progress")
-        return True
-    check_idle(rollout)
-    return False
 
 
 def _read_machines(connection: Connection) -> list[Machine]:

@@ -1,6 +1,5 @@
-"""`plugins uninstall --cluster` while a rollout is about to end, and an installation that removes a plugin."""
+"""`plugins uninstall --cluster` during a rollout, and an installation that removes a plugin."""
 
-from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
@@ -8,29 +7,26 @@ import pytest
 from tests.support.command_line import run_windlass
 from windlass_cluster.commands import options
 from windlass_cluster.commands.cluster_wide import plugins
-from windlass_cluster.rollouts.model import Change, Phase, Plugin, Rollout
+from windlass_cluster.rollouts.model import Change, Phase, Plugin, Rollout, RolloutError
 
 SAMPLE = (Plugin("sample", "1.0"),)
 
 
 @pytest.mark.parametrize(
-    ("description", "wanted", "result", "new_rollouts"),
+    ("description", "error", "exit_code"),
     [
-        ("the restart of all machines", SAMPLE, Phase.SUCCEEDED, 1),
-        ("uninstall sample", (), Phase.ROLLED_BACK, 1),
-        ("uninstall sample", (), Phase.SUCCEEDED, 0),
+        ("the restart of all machines", None, 1),
+        ("uninstall sample", RolloutError("it was rolled back"), 1),
+        ("uninstall sample", None, 0),
     ],
 )
-def test_only_its_own_successful_rollout_counts(monkeypatch, description, wanted, result, new_rollouts):
-    active = Rollout("id", Change(description=description), wanted, SAMPLE, phase=Phase.ROLLING)
-    roll_out = Mock()
+def test_only_its_own_successful_rollout_counts(monkeypatch, description, error, exit_code):
+    active = Rollout("id", Change(description=description), (), SAMPLE, phase=Phase.ROLLING)
     monkeypatch.setattr(options, "connect", Mock())
-    monkeypatch.setattr(plugins, "call", Mock(side_effect=[active, replace(active, phase=result)]))
-    monkeypatch.setattr(plugins, "_check_unused", Mock())
-    monkeypatch.setattr(plugins, "_check_machines", Mock())
-    monkeypatch.setattr(plugins, "_roll_out", roll_out)
+    monkeypatch.setattr(plugins, "call", Mock(side_effect=[active]))  # a second read could see another state
+    monkeypatch.setattr(plugins, "follow", Mock(side_effect=error))
     outcome = run_windlass(["plugins", "uninstall", "--cluster", "sample"])
-    assert (outcome.exit_code, roll_out.call_count) == (0, new_rollouts)
+    assert (outcome.exit_code, "Uninstalled" in outcome.stdout) == (exit_code, exit_code == 0)
 
 
 def test_what_needs_a_plugin_that_a_new_version_lacks_is_named(capsys):

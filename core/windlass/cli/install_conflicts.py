@@ -19,11 +19,6 @@ class Conflict:
     reason: str
     change: str
 
-    @property
-    def description(self) -> str:
-        """The reason and the change."""
-        return f"{self.reason}, but this would install {self.change}"
-
 
 def find_conflicts(packages: Packages, from_cluster: Packages, changes: Changes) -> list[Conflict]:
     """Return the changes that Windlass or a plugin rejects. The installer checks the changed packages' own needs."""

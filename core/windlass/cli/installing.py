@@ -146,7 +146,7 @@ def _plan_without_conflicts(
 
 
 def _conflict_error(conflicts: Iterable[Conflict]) -> PluginError:
-    descriptions = dict.fromkeys(conflict.description for conflict in conflicts)
+    descriptions = dict.fromkeys(f"{one.reason}, but this would install {one.change}" for one in conflicts)
     return PluginError(
         f"nothing was installed: {'; '.join(descriptions)}. "
         "Install versions that agree in one command, with --upgrade, or uninstall one of the plugins"

@@ -13,6 +13,7 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES, PLUGINREPORTS
 from windlass.cli.connection import connect, kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
 from windlass.cli.local.recall import recorded_options
 from windlass.errors import ApiError, ForbiddenError, NotFoundError, WindlassError
 from windlass.plugin.reports.comparing import compare_reports, describe_failure, is_stale, mark_stale, shortened
@@ -35,7 +36,7 @@ def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
     try:
         return read_cluster(data_dir, kubeconfig, _read) or []
     except (WindlassError, OSError) as error:
-        click.echo(f"warning: cannot read which plugins the cluster runs: {str(error) or 'timed out'}", err=True)
+        warn(f"cannot read which plugins the cluster runs: {str(error) or 'timed out'}")
     return []
 
 
@@ -95,7 +96,7 @@ def rows(reports: Sequence[Obj], *, wide: bool) -> Iterator[tuple[str, str, str]
 def warn_about_findings(reports: Sequence[Obj]) -> None:
     """Print the failed plugins and the differences between processes."""
     for finding in compare_reports(reports):
-        click.echo(f"warning: {_one_line(finding.describe())}", err=True)
+        warn(_one_line(finding.describe()))
 
 
 def failed_in(reports: Sequence[Obj], name: str) -> list[str]:
@@ -129,4 +130,4 @@ def add_to_status(report: StatusReport, reports: Sequence[Obj]) -> None:
     found = list(rows(reports, wide=False))
     value = [{"process": process, "instances": instances, "summary": text} for process, instances, text in found]
     report.add("plugins", value, [f"plugins of {process} {instances}: {text}" for process, instances, text in found])
-    report.warn(*(" ".join(finding.describe().split()) for finding in compare_reports(reports)))
+    report.warn(*(_one_line(finding.describe()) for finding in compare_reports(reports)))

@@ -46,6 +46,10 @@ from windlass.plugin.reports.comparing import shortened
 from windlass.store.interface import Store
 from windlass.version import OWN_DISTRIBUTION, is_core_alone, needs_full_install
 
+kubeconfig_option = click.option(
+    "--kubeconfig", type=FILE, help="Kubeconfig of the cluster.  [default: $KUBECONFIG, then the local cluster]"
+)
+
 
 @click.group()
 @click.pass_context
@@ -70,11 +74,7 @@ def _show(rows: Sequence[Sequence[str]]) -> None:
 @plugins.command("list")
 @data_dir_option
 @config_option
-@click.option(
-    "--kubeconfig",
-    type=FILE,
-    help="Kubeconfig of the cluster whose processes are shown.  [default: $KUBECONFIG, then the local cluster]",
-)
+@kubeconfig_option
 @click.option(
     "-o",
     "--output",
@@ -111,10 +111,10 @@ def list_plugins(data_dir: DataDir, config_path: Path | None, kubeconfig: Path |
         click.echo("\n".join(["", *lines]))
     running_plugins.warn_about_findings(reports)
     for warning in warnings:
-        click.echo(f"warning: {warning}", err=True)
+        warn(warning)
     for plugin in inventory:
         for warning in plugin["status"]["warnings"]:
-            click.echo(f"warning: {plugin['metadata']['name']}: {warning}", err=True)
+            warn(f"{plugin['metadata']['name']}: {warning}")
 
 
 def _show_inventory(inventory: Sequence[dict[str, Any]], *, wide: bool) -> None:
@@ -145,7 +145,7 @@ def _in_use(data_dir: DataDir) -> dict[str, dict[str, list[str]]]:
     except FileNotFoundError:
         return {}
     except OSError as error:
-        click.echo(f"warning: cannot read which drivers are in use: {error}", err=True)
+        warn(f"cannot read which drivers are in use: {error}")
     return found
 
 
@@ -165,9 +165,7 @@ def _disabled(status: dict[str, Any]) -> list[str]:
 @plugins.command("info")
 @data_dir_option
 @config_option
-@click.option(
-    "--kubeconfig", type=FILE, help="Kubeconfig of the cluster.  [default: $KUBECONFIG, then the local cluster]"
-)
+@kubeconfig_option
 @click.argument("name")
 def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, name: str) -> None:
     """Show the details of one plugin, its recent failures in the cluster, and the traceback if it cannot be loaded."""
@@ -321,7 +319,7 @@ def trace(data_dir: DataDir, config_path: Path | None) -> None:
     _show([("HOOK", "PLUGIN", "TOOK", "RETURNED"), *rows])
     for record in manager.records.values():
         if record.state is PluginState.FAILED:
-            click.echo(f"warning: {record.describe()}", err=True)
+            warn(record.describe())
 
 
 @plugins.command("new")
@@ -356,9 +354,9 @@ def new(kind: str, directory: Path, author: str | None, license_name: str, repos
     if not repository:
         click.echo(f"note: before you push, set WINDLASS_REPOSITORY in {directory / name / WORKFLOW}", err=True)
     if hint := missing_extension_hint(kind):
-        click.echo(f"warning: {hint}", err=True)
+        warn(hint)
     if is_core_alone() and kind != "store":
-        click.echo(f"warning: {needs_full_install(f'a project of type {kind}')}", err=True)
+        warn(needs_full_install(f"a project of type {kind}"))
     project = shlex.quote(str(directory / name))
     # Most installations put only `windlass` on the PATH, so a plain `pytest` is missing or cannot import Windlass.
     python = shlex.quote(OWN_PYTHON)

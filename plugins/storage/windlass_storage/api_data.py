@@ -1,7 +1,6 @@
 """The configMap, secret, downwardAPI and projected drivers: API data as atomically updated files."""
 
 import asyncio
-from abc import ABC, abstractmethod
 
 from windlass import ApiError, ObjView, VolumeDriverError
 from windlass.plugin.hostfs import trees
@@ -17,7 +16,7 @@ PRIVATE_TOKEN_MODE = 0o600
 KINDS = {"configMap": "ConfigMap", "secret": "Secret"}
 
 
-class ApiDataDriver(EphemeralDriver, ABC):
+class ApiDataDriver(EphemeralDriver):
     """Writes a payload into the pod's directory, read-only for containers. All but ConfigMap volumes use a tmpfs."""
 
     source = ""
@@ -45,11 +44,11 @@ class ApiDataDriver(EphemeralDriver, ABC):
         if atomic_writer.write(request.target, files, prepare=prepare, added_bits=added):
             prepare(request.target)  # the volume's root and the links
 
-    @abstractmethod
     async def payload(
         self, source: ObjView, request: PublishRequest, access: VolumeAccess
     ) -> tuple[dict[str, FileContent], float | None]:
         """Return the files, and the seconds until they must be refreshed, or None. Raises VolumeDriverError."""
+        return await projection({self.source: source}, default_mode_of(source), request, access, Budget())
 
 
 class ConfigMapDriver(ApiDataDriver):
@@ -58,33 +57,17 @@ class ConfigMapDriver(ApiDataDriver):
     source = "configMap"
     in_memory = False
 
-    async def payload(
-        self, source: ObjView, request: PublishRequest, access: VolumeAccess
-    ) -> tuple[dict[str, FileContent], float | None]:
-        """Fetch the ConfigMap."""
-        return await fetch_files(self.source, source, default_mode_of(source), request, access, Budget()), None
 
-
-class SecretDriver(ConfigMapDriver):
-    """A Secret's keys, kept in memory."""
+class SecretDriver(ApiDataDriver):
+    """A Secret's keys."""
 
     source = "secret"
-    in_memory = True
 
 
 class DownwardApiDriver(ApiDataDriver):
     """Fields of the pod itself."""
 
     source = "downwardAPI"
-
-    async def payload(
-        self,
-        source: ObjView,
-        request: PublishRequest,
-        access: VolumeAccess,  # noqa: ARG002
-    ) -> tuple[dict[str, FileContent], float | None]:
-        """Read the pod."""
-        return pod_files(source.get("items"), request, default_mode_of(source), Budget()), None
 
 
 class ProjectedDriver(ApiDataDriver):

@@ -92,7 +92,7 @@ class LocalDriver(UnstagedDriver):
         note = annotations_of(request.persistent_volume).get(RETAINED, "")
         with suppress(OSError):  # the volume works without it, also on a full disk
             await asyncio.to_thread(self._note_retained, path, note)
-        return await publish(request, await in_own_thread(_followed, path))
+        return await publish(request, await in_own_thread(os.path.realpath, path))
 
     def _note_retained(self, path: str, note: str) -> None:
         """Record data that outlasts the cluster, so that `windlass down --purge` can name it without the API."""
@@ -215,7 +215,7 @@ class LocalDriver(UnstagedDriver):
         unfinished = _unfinished(directory)
         filled = unfinished
         try:
-            followed = await in_own_thread(_followed, source) if source else ""
+            followed = await in_own_thread(os.path.realpath, source) if source else ""
             if not source:
                 await asyncio.to_thread(_make_empty, unfinished)
             elif persistent_volume is None or self._users is None:
@@ -305,12 +305,8 @@ class LocalDriver(UnstagedDriver):
         return max(0, left - sum(max(0, size - _used(directory)) for directory, size in wanted.items()))
 
 
-def _followed(path: str) -> str:
-    return os.path.realpath(path)
-
-
 def _measure(path: str) -> trees.TreeUsage:
-    return trees.measure(_followed(path))
+    return trees.measure(os.path.realpath(path))
 
 
 def _used(directory: Path) -> int:

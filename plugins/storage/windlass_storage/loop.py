@@ -7,7 +7,8 @@ online or, without CAP_SYS_RESOURCE, the next time that it is staged. A block vo
 
 import asyncio
 import subprocess
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
 from pathlib import Path
 from weakref import WeakValueDictionary
 
@@ -141,28 +142,20 @@ class LoopDriver:
             return CreatedVolume((await asyncio.to_thread(image.stat)).st_size, source)
 
     async def _create_image(self, image: Path, request: CreateVolumeRequest) -> None:
-        unfinished = image.with_name(f".{image.name}")
         origin = self._origin(request)
         size = images.round_up_to_mebibytes(
             max(request.capacity_bytes, MIN_BYTES, origin.stat().st_size if origin else 0)
         )
-        try:
-            if origin is None:
-                await asyncio.to_thread(images.allocate, unfinished, size)
+        async with _creating(image) as unfinished:
+            if origin is not None:
+                await _copy(origin, unfinished)
+            await asyncio.to_thread(images.allocate, unfinished, size)
             if origin is None and request.volume_mode != "Block":
                 # Without nodiscard, the allocated blocks would be freed.
                 await commands.run("/usr/sbin/mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard", str(unfinished))
                 # Inode 2 is the root directory. debugfs sets its mode without mounting the image.
                 top = f"set_inode_field <2> mode 040{MODE:o}"
                 await commands.run("/usr/sbin/debugfs", "-w", "-R", top, str(unfinished))
-            elif origin is not None:
-                await _copy(origin, unfinished)
-                await asyncio.to_thread(images.allocate, unfinished, size)
-            await in_own_thread(durable.move_into_place, unfinished, image)
-        except OSError as error:
-            raise VolumeDriverError(str(error), reason="Internal") from error
-        finally:
-            await asyncio.to_thread(lambda: unfinished.unlink(missing_ok=True))
 
     # -- snapshots
 
@@ -173,19 +166,13 @@ class LoopDriver:
     async def _create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
         image = self._image(persistent_volume)
         copy = self._snapshot_image(name)
-        unfinished = copy.with_name(f".{copy.name}")
         async with self._lock(image), self._lock(copy):
             if not copy.exists():
                 if not image.exists():
                     raise VolumeDriverError(f"volume {image.stem} is not on this node", reason="NotFound")
-                try:
+                async with _creating(copy) as unfinished:
                     await asyncio.to_thread(make_directories, copy.parent)
                     await _copy(image, unfinished)
-                    await in_own_thread(durable.move_into_place, unfinished, copy)
-                except OSError as error:
-                    raise VolumeDriverError(str(error), reason="Internal") from error
-                finally:
-                    await asyncio.to_thread(lambda: unfinished.unlink(missing_ok=True))
             await asyncio.to_thread(sync_directory, copy.parent)  # as for a volume
         return CreatedSnapshot(name, copy.stat().st_size)
 
@@ -250,6 +237,18 @@ class LoopDriver:
         if not origin.exists():
             raise VolumeDriverError(f"source volume or snapshot {origin.stem} is not on this node", reason="NotFound")
         return origin
+
+
+@asynccontextmanager
+async def _creating(image: Path) -> AsyncIterator[Path]:
+    """Provide a temporary path, which gets the image's name if the block succeeds. Raises VolumeDriverError."""
+    unfinished = image.with_name(f".{image.name}")
+    try:
+        with driver_errors(reason="Internal"):
+            yield unfinished
+            await in_own_thread(durable.move_into_place, unfinished, image)
+    finally:
+        await asyncio.to_thread(unfinished.unlink, missing_ok=True)
 
 
 async def _copy(image: Path, target: Path) -> None:

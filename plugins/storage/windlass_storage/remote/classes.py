@@ -26,10 +26,8 @@ REPLACEMENT = "windlass.dev/replacement-class"
 
 async def all_classes(client: Client) -> dict[str, Obj]:
     """Return the StorageClasses by name."""
-    return {
-        storage_class["metadata"]["name"]: storage_class
-        for storage_class in (await client.list(STORAGECLASSES))["items"]
-    }
+    listed = await client.list(STORAGECLASSES)
+    return {storage_class["metadata"]["name"]: storage_class for storage_class in listed["items"]}
 
 
 async def find_class(client: Client, name: str) -> Obj | None:

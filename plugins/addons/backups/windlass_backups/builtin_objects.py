@@ -7,6 +7,11 @@ from windlass.objects import find_condition, get_controller_of, is_condition_tru
 from windlass_backups.names import TEMPORARY
 
 
+def condition_of(obj: ObjView, condition_type: str) -> ObjView:
+    """Return one of an object's conditions, or {} if it lacks that."""
+    return find_condition((obj.get("status") or {}).get("conditions"), condition_type) or {}
+
+
 def is_ready(obj: ObjView | None) -> bool:
     """Return whether a pod or node exists and is Ready."""
     return obj is not None and is_condition_true((obj.get("status") or {}).get("conditions"), "Ready")
@@ -19,8 +24,7 @@ def has_ended(pod: ObjView) -> bool:
 
 def lacks_storage(pod: ObjView) -> bool:
     """Return whether the scheduler has reported a node that has no space for a pod's volume."""
-    scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
-    return "did not have enough free storage" in scheduled.get("message", "")
+    return "did not have enough free storage" in condition_of(pod, "PodScheduled").get("message", "")
 
 
 def is_short_lived(claim: ObjView) -> bool:

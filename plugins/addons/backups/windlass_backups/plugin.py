@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
@@ -25,13 +26,7 @@ def register_kinds() -> Sequence[Any]:
 
 def _when_used(target: str) -> Callable[[Any], Any]:
     """Return what builds a controller, named as `module:class`, that is imported and run once backups are used."""
-
-    def build(context: Any) -> Any:
-        from windlass_backups.controllers.activation import WhenUsed  # noqa: PLC0415
-
-        return WhenUsed(context, target)
-
-    return build
+    return lambda context: resolve_name("windlass_backups.controllers.activation:WhenUsed")(context, target)
 
 
 @hookimpl
@@ -61,43 +56,28 @@ def register_commands() -> Sequence[CommandRegistration]:
     return COMMANDS
 
 
-def _build_authorizer(_context: DriverContext) -> Any:
-    from windlass_backups.node.access import TaskAuthorizer  # noqa: PLC0415
-
-    return TaskAuthorizer()
+def _builder(target: str) -> Callable[[DriverContext], Any]:
+    """Return what imports and creates a driver without arguments, named as `module:class` in this package."""
+    return lambda _context: resolve_name(f"windlass_backups.{target}")()
 
 
 @hookimpl(tryfirst=True)
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the nodes' access to their tasks, ahead of the node authorizer."""
-    return [DriverRegistration("volume-tasks", _build_authorizer, "lets a node run its own backups and restores")]
-
-
-def _build_task_restriction(_context: DriverContext) -> Any:
-    from windlass_backups.node.access import TaskRestriction  # noqa: PLC0415
-
-    return TaskRestriction()
-
-
-def _build_backup_admission(_context: DriverContext) -> Any:
-    from windlass_backups.admission import BackupAdmission  # noqa: PLC0415
-
-    return BackupAdmission()
-
-
-def _build_move_admission(_context: DriverContext) -> Any:
-    from windlass_backups.moves.admission import MoveAdmission  # noqa: PLC0415
-
-    return MoveAdmission()
+    build = _builder("node.access:TaskAuthorizer")
+    return [DriverRegistration("volume-tasks", build, "lets a node run its own backups and restores")]
 
 
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register the limits of nodes and tenants, and the lock of a claim that is being moved."""
+    restriction = _builder("node.access:TaskRestriction")
+    of_backups = _builder("admission:BackupAdmission")
+    of_moves = _builder("moves.admission:MoveAdmission")
     return [
-        DriverRegistration("VolumeTaskRestriction", _build_task_restriction, "limits a node to reporting its tasks"),
-        DriverRegistration("VolumeBackupAdmission", _build_backup_admission, "limits what tenants back up"),
-        DriverRegistration("VolumeMove", _build_move_admission, "keeps pods from a claim that is being moved"),
+        DriverRegistration("VolumeTaskRestriction", restriction, "limits a node to reporting its tasks"),
+        DriverRegistration("VolumeBackupAdmission", of_backups, "limits what tenants back up"),
+        DriverRegistration("VolumeMove", of_moves, "keeps pods from a claim that is being moved"),
     ]
 
 

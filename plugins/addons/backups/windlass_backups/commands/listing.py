@@ -1,6 +1,5 @@
 """`windlass volumes list`."""
 
-from collections.abc import Sequence
 from datetime import UTC, datetime
 
 import click
@@ -41,7 +40,8 @@ async def list_(*, client: Client, connection: Connection, claim: str, all_names
     rows.sort(key=lambda row: row[:2])
     if rows:
         first_column = 0 if all_namespaces else 1
-        _print_table([row[first_column:] for row in (HEADER, *rows)])
+        for line in align_rows([row[first_column:] for row in (HEADER, *rows)]):
+            click.echo(line.rstrip())
     else:
         where = f" in namespace {namespace}" if namespace else ""
         click.echo(f"No claims or backups found{where}.", err=True)
@@ -58,8 +58,3 @@ def _row(backup: Obj, now: datetime) -> tuple[str, ...]:
         mebibytes(status["sizeBytes"]) if "sizeBytes" in status else "",
         " ".join(status.get("message", "").split()),
     )
-
-
-def _print_table(rows: Sequence[Sequence[str]]) -> None:
-    for line in align_rows(rows):
-        click.echo(line.rstrip())

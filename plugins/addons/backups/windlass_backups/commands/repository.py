@@ -9,7 +9,8 @@ from windlass import ApiError, Obj, WindlassError
 from windlass.apis.resources import SECRETS
 from windlass.client import Client
 from windlass.commands import Seconds
-from windlass.objects import find_condition, new_controller_ref
+from windlass.objects import new_controller_ref
+from windlass_backups.builtin_objects import condition_of
 from windlass_backups.commands import session
 from windlass_backups.commands.credentials import credential_options
 from windlass_backups.lookups import find
@@ -120,21 +121,17 @@ async def _create(client: Client, name: str, spec: Obj, credentials: Mapping[str
     return created
 
 
-def _readiness(repository: Obj) -> Mapping[str, str]:
-    return find_condition((repository.get("status") or {}).get("conditions"), "Ready") or {}
-
-
 async def _wait_until_ready(client: Client, created: Obj, timeout_seconds: float) -> None:
     """Wait for the first result. After a failure the object is deleted, so that the command can be repeated."""
     follower = session.Follower(client, REPOSITORIES, created, timeout_seconds)
     follower.show(f"opening {created['spec']['url']}")
 
     async def is_decided(current: Obj) -> bool:
-        return _readiness(current).get("status") in ("True", "False")
+        return condition_of(current, "Ready").get("status") in ("True", "False")
 
     decided = await follower.until(is_decided)
-    ready = _readiness(decided)
-    writable = find_condition(decided["status"]["conditions"], WRITABLE) or {}
+    ready = condition_of(decided, "Ready")
+    writable = condition_of(decided, WRITABLE)
     if writable.get("status") == "False":
         click.echo(f"warning: {writable['message']}", err=True)
     if ready["status"] != "True":

@@ -7,7 +7,7 @@ import click
 from windlass import Obj, WindlassError
 from windlass.client import Client
 from windlass.commands import Seconds
-from windlass.objects import find_condition
+from windlass_backups.builtin_objects import condition_of
 from windlass_backups.commands import session
 from windlass_backups.lookups import items
 from windlass_backups.names import REPOSITORIES
@@ -36,7 +36,7 @@ async def take_over_repositories(client: Client, timeout_seconds: float, *, forc
             "Restore it again without --drill, or pass --force"
         )
     repositories = await items(client, REPOSITORIES)
-    if writer.standby or any(_condition(found, CONDITION).get("reason") == REPLACED for found in repositories):
+    if writer.standby or any(condition_of(found, CONDITION).get("reason") == REPLACED for found in repositories):
         await store_writer(client, writer.successor())
     else:
         click.echo("this cluster is not on standby, and no other has replaced it", err=True)
@@ -48,7 +48,7 @@ async def take_over_repositories(client: Client, timeout_seconds: float, *, forc
                 current = await session.Follower(client, REPOSITORIES, repository, None).until(_is_writable)
         except TimeoutError:
             raise WindlassError(f"backuprepository/{name} is not taken over yet; see `windlass status`") from None
-        ready = _condition(current, "Ready")
+        ready = condition_of(current, "Ready")
         if ready.get("status") == "False":
             failures.append(f"backuprepository/{name} is taken over once it can be opened: {ready['message']}")
         else:
@@ -57,9 +57,5 @@ async def take_over_repositories(client: Client, timeout_seconds: float, *, forc
         raise WindlassError("\n".join(failures))
 
 
-def _condition(repository: Obj, condition_type: str) -> Obj:
-    return dict(find_condition((repository.get("status") or {}).get("conditions"), condition_type) or {})
-
-
 async def _is_writable(repository: Obj) -> bool:
-    return _condition(repository, CONDITION).get("status") == "True"
+    return condition_of(repository, CONDITION).get("status") == "True"

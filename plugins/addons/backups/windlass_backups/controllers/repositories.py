@@ -14,7 +14,7 @@ from windlass.client import WorkQueue, reconcile_loop
 from windlass.clock import gaps_of, parse_rfc3339
 from windlass.errors import ForbiddenError, InvalidError
 from windlass.logs import get_logger
-from windlass.objects import find_condition
+from windlass_backups.builtin_objects import condition_of
 from windlass_backups.cluster.images import unneeded_images
 from windlass_backups.controllers.catalog import CatalogPlan, Observed, plan_catalog, represented_id
 from windlass_backups.controllers.cluster import Cluster, status_of
@@ -238,8 +238,7 @@ class Repositories:
     def _seconds_until_check(self, repository: Obj) -> float:
         status = status_of(repository)
         due = due_time(repository, "checkSchedule", "lastCheckTime", self._cluster.clock.now())
-        conditions = (find_condition(status.get("conditions"), name) or {} for name in ("Checked", "Pruned"))
-        if any(condition.get("status") == "False" for condition in conditions):
+        if any(condition_of(repository, name).get("status") == "False" for name in ("Checked", "Pruned")):
             last = status.get("lastCheckTime") or repository["metadata"]["creationTimestamp"]
             due = min(due, parse_rfc3339(last) + RECHECK_AFTER)
         return (due - self._cluster.clock.now()).total_seconds()
@@ -275,4 +274,4 @@ async def _failure_of(operation: Awaitable[None]) -> ResticError | None:
 
 
 def _is_damaged(repository: Obj) -> bool:
-    return (find_condition(status_of(repository).get("conditions"), "Checked") or {}).get("reason") == "Damaged"
+    return condition_of(repository, "Checked").get("reason") == "Damaged"

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS, VOLUMESNAPSHOTS
 from windlass.client import Informer, KeyedLoop, own_key
-from windlass.objects import find_condition, is_being_deleted
-from windlass_backups.builtin_objects import has_ended
+from windlass.objects import is_being_deleted
+from windlass_backups.builtin_objects import condition_of, has_ended
 from windlass_backups.controllers.cluster import (
     BY_CLAIM,
     Cluster,
@@ -167,8 +167,8 @@ def _explained(obstacle: ObstacleError, phase: Phase) -> Obj:
 def check_ready(repository: Obj, failure: type[ObstacleError]) -> None:
     """Raise NotYetError for a repository that has not been opened yet, and `failure` for one that cannot be."""
     name = repository["metadata"]["name"]
-    ready = find_condition(status_of(repository).get("conditions"), "Ready")
-    if ready is None:
+    ready = condition_of(repository, "Ready")
+    if not ready:
         raise NotYetError("WaitingForRepository", f"BackupRepository {name} is being opened")
     if ready["status"] != "True":
         raise failure(ready["reason"], f"BackupRepository {name}: {ready.get('message', '')}")

@@ -9,9 +9,9 @@ from contextlib import suppress
 from windlass import AlreadyExistsError, Obj, ObjView, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.errors import ForbiddenError, InvalidError
-from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted, new_controller_ref
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, new_controller_ref
 from windlass.plugin.node_workers import holder_pod_spec
-from windlass_backups.builtin_objects import has_ended, is_ready, lacks_storage
+from windlass_backups.builtin_objects import condition_of, has_ended, is_ready, lacks_storage
 from windlass_backups.controllers.cluster import BY_SERVED_CLAIM, Cluster, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.controllers.placement import node_for
@@ -20,7 +20,6 @@ from windlass_backups.wording import FREE_SPACE_ADVICE
 from windlass_kinds.objects.volumes import SELECTED_NODE, is_bound, storage_class_of
 
 NOTHING = {"cpu": "0", "memory": "0"}
-PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff")
 
 
 def is_provisioned_for(volume: ObjView, claim: ObjView) -> bool:
@@ -119,11 +118,7 @@ def _check_holder(cluster: Cluster, pod: Obj) -> None:
         raise FailedError("PodFailed", f"pod {name} failed on node {node}: {status.get('message', 'see its events')}")
     if node and not is_ready(cluster.nodes.get("", node)):
         raise FailedError("NodeLost", f"node {node} is not Ready")
-    # Only an agent that does not know holders tries to pull their image.
-    for container in status.get("containerStatuses") or ():
-        if (container.get("state", {}).get("waiting") or {}).get("reason") in PULL_FAILURES:
-            raise FailedError("NodeUnsupported", f"node {node} runs a release without volume backups. Upgrade it")
-    scheduled = find_condition(status.get("conditions"), "PodScheduled") or {}
+    scheduled = condition_of(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         advice = f" Each claim reserves its whole size. {FREE_SPACE_ADVICE}" if lacks_storage(pod) else ""
         raise NotYetError("Unschedulable", f"pod {name} cannot be scheduled: {scheduled.get('message', '')}{advice}")

@@ -14,8 +14,9 @@ from collections.abc import Sequence
 
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted
 from windlass_backups import names
+from windlass_backups.builtin_objects import condition_of
 from windlass_backups.last_good import last_good
 from windlass_backups.moves import objects, unsent
 from windlass_backups.moves.class_change import check_class, staying_node, wanted_claim
@@ -195,9 +196,7 @@ def _check_total_space(node: str, checks: Sequence[Obj]) -> None:
     """Fail if volumes that fit one by one do not fit together."""
     needed_bytes: Counter[str] = Counter()
     for check in checks:
-        space = check["status"].get("space")
-        if space is None:
-            raise MoveFailedError("NodeUnsupported", f"node {node} cannot check its free space. Upgrade it first")
+        space = check["status"]["space"]
         needed_bytes[space["device"]] += space.get("neededBytes", 0)
         if needed_bytes[space["device"]] > space.get("spareBytes", 0):
             text = (
@@ -290,8 +289,8 @@ def _required_node(view: View) -> str:
 
 
 def _why_unschedulable(pod: Obj | None) -> str:
-    condition = find_condition(((pod or {}).get("status") or {}).get("conditions"), "PodScheduled")
-    return f"no node suits the pods: {condition.get('message')}" if condition and condition["status"] == "False" else ""
+    condition = condition_of(pod or {}, "PodScheduled")
+    return f"no node suits the pods: {condition.get('message')}" if condition.get("status") == "False" else ""
 
 
 def _provide(view: View) -> Plan | None:

@@ -8,9 +8,9 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.clock import is_future, parse_rfc3339
-from windlass.objects import annotations_of, find_condition
+from windlass.objects import annotations_of
 from windlass.objects.schedules import Schedule
-from windlass_backups.builtin_objects import is_short_lived, lacks_storage
+from windlass_backups.builtin_objects import condition_of, is_short_lived, lacks_storage
 from windlass_backups.moves.model import OLD_COPY, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of, schedule_of
 from windlass_backups.ordering import time_of
@@ -147,8 +147,7 @@ def _overdue(claim: Obj, state: ClaimBackups, repositories: Sequence[Obj], now: 
 
 
 def _is_paused(repository: Obj) -> bool:
-    writable = find_condition((repository.get("status") or {}).get("conditions"), WRITABLE) or {}
-    return bool(repository["spec"].get("suspend")) or writable.get("status") == "False"
+    return bool(repository["spec"].get("suspend")) or condition_of(repository, WRITABLE).get("status") == "False"
 
 
 def _created(obj: Obj) -> datetime:

@@ -154,10 +154,6 @@ def holder(caches, status, node="node1"):
         (lambda caches: holder(caches, {"phase": "Failed"}), ("Failed", "PodFailed")),
         (lambda caches: holder(caches, {}, "lost"), ("Failed", "NodeLost")),
         (
-            lambda caches: holder(caches, {"containerStatuses": [{"state": {"waiting": {"reason": "ErrImagePull"}}}]}),
-            ("Failed", "NodeUnsupported"),
-        ),
-        (
             lambda caches: holder(caches, {"conditions": [{"type": "PodScheduled", "status": "False"}]}, ""),
             ("Pending", "Unschedulable"),
         ),

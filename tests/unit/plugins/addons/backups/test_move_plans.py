@@ -126,7 +126,6 @@ def test_a_live_move_stops_the_pods_only_after_a_first_backup_that_fits():
     (write,) = state.plan()
     assert write.obj["spec"]["checkOnly"]
     for space, expected in (
-        (None, ("Failed", "NodeUnsupported")),
         ({"device": "8:0", "neededBytes": 6, "spareBytes": 5}, ("Failed", "NodeFull")),
         ({"device": "8:0", "neededBytes": 5, "spareBytes": 5}, ("Stopping", "")),
     ):

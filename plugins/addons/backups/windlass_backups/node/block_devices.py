@@ -43,6 +43,8 @@ async def mirror(device: Path, directory: Path, pause: Pause, *, is_live: bool) 
                 raise TaskError("CopyFailed", f"reading the device takes {seconds:.0f} s, too long to pause. {advice}")
         async with pause():
             seconds = await _update(device, image)
+        if await is_blank(image):  # the backup is then empty, so it does not replace one with data unnoticed
+            await in_own_thread(image.unlink)
         yield Mirrored(seconds)
     finally:
         await remove_mirrors(directory)
@@ -65,7 +67,7 @@ def _update_piece(device: Path, image: Path, piece: range) -> None:
 
 
 async def is_blank(device: Path) -> bool:
-    """Return whether a device has only zeros."""
+    """Return whether a device or its image has only zeros."""
     for start in range(0, await in_own_thread(size_of, device), PIECE_BYTES):
         if not await in_own_thread(_is_blank_piece, device, start):
             return False

@@ -126,9 +126,10 @@ class Repository:
             raise failure("Failed", f"cannot set the metadata of the top directory: {error}") from error
 
     async def dump(self, snapshot: Snapshot, name: str, descriptor: int, progress: Progress) -> None:
-        """Write one file of a snapshot to an open file."""
+        """Write one file of a snapshot to an open file, or nothing if the snapshot is empty."""
         arguments = ["dump", "--no-lock", "--", snapshot.id, f"/{name}"]
-        await self._run(Command(arguments, on_written=_reporter(snapshot, progress), stdout=descriptor))
+        if snapshot.id != snapshot.receipt_id:  # otherwise the directory was empty
+            await self._run(Command(arguments, on_written=_reporter(snapshot, progress), stdout=descriptor))
 
     async def keeps_holes(self) -> bool:
         """Return whether this machine's restic can restore sparse files, as it can since 0.15."""

@@ -227,6 +227,8 @@ async def test_a_block_volume_is_paused_and_restored_into_a_blank_device(node, d
     assert (await node.run("used", idle_id))["reason"] == "NotEmpty"
     device("small", bytes(8192))
     assert (await node.run("small", idle_id))["reason"] == "VolumeFull"
+    blank = await node.run("small", **block)
+    assert (blank["sizeBytes"], (await node.run("small", blank["snapshotID"]))["phase"]) == (0, "Succeeded")
 
     taken = "2026-01-01T00:00:00Z"
     assert (await node.run("new", method="Snapshot", pointInTime=taken, **block))["pointInTime"] == taken

@@ -87,13 +87,20 @@ def make_directories(path: Path, *, mode: int = 0o700) -> None:
         sync_directory(directory.parent)
 
 
-def sync_file(path: Path) -> None:
-    """Wait until a file is on the disk."""
-    descriptor = os.open(path, os.O_RDONLY)
+@contextmanager
+def descriptor_of(path: Path | str, flags: int = os.O_RDONLY, *, dir_fd: int | None = None) -> Iterator[int]:
+    """Yield a descriptor of a file or directory, and close it afterwards."""
+    descriptor = os.open(path, flags, dir_fd=dir_fd)
     try:
-        os.fsync(descriptor)
+        yield descriptor
     finally:
         os.close(descriptor)
+
+
+def sync_file(path: Path) -> None:
+    """Wait until a file is on the disk."""
+    with descriptor_of(path) as descriptor:
+        os.fsync(descriptor)
 
 
 def sync_directory(path: Path) -> None:
@@ -121,8 +128,5 @@ def shift_backups(log: Path, count: int) -> Path:
 @contextmanager
 def short_path(path: Path) -> Iterator[str]:
     """Yield a short name of a Unix socket. An address has at most 107 bytes, which a data directory can exceed."""
-    directory = os.open(path.parent, os.O_PATH)
-    try:
+    with descriptor_of(path.parent, os.O_PATH) as directory:
         yield f"/proc/self/fd/{directory}/{path.name}"
-    finally:
-        os.close(directory)

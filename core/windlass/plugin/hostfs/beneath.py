@@ -13,6 +13,7 @@ import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from windlass.files import descriptor_of
 from windlass.libc import libc
 
 RESOLVE_NO_MAGICLINKS = 0x02
@@ -55,11 +56,8 @@ def open_beneath(root: int, path: str, flags: int, mode: int = 0) -> int:
 @contextmanager
 def opened(root: str, path: str = "") -> Iterator[int]:
     """Open a path beneath the trusted directory `root` as an O_PATH descriptor, for the duration of the context."""
-    top = os.open(root, os.O_PATH | os.O_CLOEXEC)
-    try:
+    with descriptor_of(root, os.O_PATH | os.O_CLOEXEC) as top:
         descriptor = open_beneath(top, path, os.O_PATH) if path else os.dup(top)
-    finally:
-        os.close(top)
     try:
         yield descriptor
     finally:
@@ -71,8 +69,7 @@ def make_directories(root: str, path: str) -> None:
 
     Raises OutsideError if a component or symlink escapes `root`, and OSError if a component is not a directory.
     """
-    top = os.open(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
+    with descriptor_of(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC) as top:
         mode = stat.S_IMODE(os.fstat(top).st_mode)
         done = ""
         for part in [part for part in path.split("/") if part not in ("", ".")]:
@@ -80,8 +77,6 @@ def make_directories(root: str, path: str) -> None:
                 raise OutsideError(errno.EXDEV, f"{path!r} must not contain '..'")
             _make_one(top, done, part, mode)
             done = f"{done}/{part}" if done else part
-    finally:
-        os.close(top)
 
 
 def _make_one(top: int, parent: str, name: str, mode: int) -> None:

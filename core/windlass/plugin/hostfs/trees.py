@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from windlass.files import descriptor_of
 from windlass.mount_scan import is_free_of_mounts
 from windlass.plugin.hostfs import mounts
 from windlass.procfs import has_procfs
@@ -43,8 +44,7 @@ def walk(path: str, *, one_device: bool = False) -> Iterator[tuple[int, str, os.
     A container controls the depth of its tree. Unlike `os.fwalk` and `shutil.rmtree`, this therefore uses neither a
     stack frame nor a descriptor per level. Entries that are deleted, moved or unreadable are skipped. Raises OSError.
     """
-    here = os.open(path, DIRECTORY)
-    try:
+    with descriptor_of(path, DIRECTORY) as here:
         levels = [_Level(os.path.realpath(path), os.fstat(here), os.listdir(here))]  # noqa: PTH208 - a descriptor
         while levels:
             if not levels[-1].left:
@@ -62,8 +62,6 @@ def walk(path: str, *, one_device: bool = False) -> Iterator[tuple[int, str, os.
                     levels[-1].left.extend(os.listdir(here))  # noqa: PTH208 - a descriptor
                 else:
                     yield here, name, found
-    finally:
-        os.close(here)
 
 
 @contextmanager
@@ -77,14 +75,10 @@ def _if_in_reach() -> Iterator[None]:
 
 def _step(here: int, name: str, expected: os.stat_result) -> bool:
     """Move a descriptor to a directory if that is the expected one, and return whether it is."""
-    with _if_in_reach():
-        there = os.open(name, DIRECTORY | os.O_NOFOLLOW, dir_fd=here)
-        try:
-            if os.path.samestat(os.fstat(there), expected):
-                os.dup2(there, here, inheritable=False)
-                return True
-        finally:
-            os.close(there)
+    with _if_in_reach(), descriptor_of(name, DIRECTORY | os.O_NOFOLLOW, dir_fd=here) as there:
+        if os.path.samestat(os.fstat(there), expected):
+            os.dup2(there, here, inheritable=False)
+            return True
     return False
 
 
@@ -110,11 +104,8 @@ def give_to_group(path: str, gid: int, *, readonly: bool = False, only_on_mismat
         _give_by_name(path, gid, readonly=readonly)
         return
     for parent, name in _entries(path):
-        descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
-        try:
+        with descriptor_of(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent) as descriptor:
             _give_one(descriptor, gid, readonly=readonly)
-        finally:
-            os.close(descriptor)
 
 
 def _mismatch(path: str, gid: int, *, readonly: bool) -> bool:
@@ -156,11 +147,8 @@ def _entries(path: str) -> Iterator[tuple[int, str]]:
     """Yield (descriptor of the parent, name) of everything in a tree, the top last."""
     for parent, name, _ in walk(path):
         yield parent, name
-    top = os.open(path, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
+    with descriptor_of(path, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC) as top:
         yield top, "."
-    finally:
-        os.close(top)
 
 
 def measure(path: str) -> TreeUsage:

@@ -5,21 +5,20 @@ The lock is a `flock` on the data directory, which the kernel releases however t
 """
 
 import fcntl
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
 from windlass.errors import ConfigError
+from windlass.files import descriptor_of
 from windlass_cluster.cluster import Cluster
 
 
 @contextmanager
 def changing(cluster: Cluster, data_dir: DataDir) -> Iterator[None]:
     """Exclude other commands, after waiting for those that run. Raises ConfigError if they have changed `cluster`."""
-    with _opened(data_dir.root) as directory:
+    with descriptor_of(data_dir.root) as directory:
         if not _try_lock(directory, fcntl.LOCK_EX):
             progress(f"Waiting for another windlass command that uses {data_dir.root}")
             fcntl.flock(directory, fcntl.LOCK_EX)
@@ -34,7 +33,7 @@ def unchanged(data_dir: DataDir) -> Iterator[None]:
     if not data_dir.cluster_file.exists():
         yield
         return
-    with _opened(data_dir.root) as directory:
+    with descriptor_of(data_dir.root) as directory:
         if not _try_lock(directory, fcntl.LOCK_SH):
             raise ConfigError(
                 f"`windlass convert`, `demote` or `encrypt-secrets` is changing {data_dir.root}; "
@@ -47,7 +46,7 @@ def unchanged(data_dir: DataDir) -> Iterator[None]:
 def restarting(data_dir: DataDir) -> Iterator[None]:
     """Make `wait_for_restarts` wait. The lock is on `logs`, because the supervisor holds one on `run`."""
     data_dir.logs.mkdir(mode=0o700, exist_ok=True)
-    with _opened(data_dir.logs) as directory:
+    with descriptor_of(data_dir.logs) as directory:
         fcntl.flock(directory, fcntl.LOCK_SH)
         try:
             yield
@@ -57,19 +56,10 @@ def restarting(data_dir: DataDir) -> Iterator[None]:
 
 def wait_for_restarts(data_dir: DataDir) -> None:
     """Wait until no `windlass restart` runs, which would start the processes that the caller is about to stop."""
-    with suppress(FileNotFoundError), _opened(data_dir.logs) as directory:
+    with suppress(FileNotFoundError), descriptor_of(data_dir.logs) as directory:
         if not _try_lock(directory, fcntl.LOCK_EX):
             progress("Waiting for `windlass restart` to finish")
             fcntl.flock(directory, fcntl.LOCK_EX)
-
-
-@contextmanager
-def _opened(directory: Path) -> Iterator[int]:
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 def _try_lock(descriptor: int, mode: int) -> bool:

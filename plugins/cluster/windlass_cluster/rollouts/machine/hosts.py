@@ -1,7 +1,6 @@
 """What the helper and a starting machine share."""
 
 import fcntl
-import os
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,7 +11,7 @@ from pathlib import Path
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.rollout_default import Default
 from windlass.config import load_config
-from windlass.files import make_directories
+from windlass.files import descriptor_of, make_directories
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.directory import KEY, PLUGIN, SECTION, RolloutDir
@@ -58,12 +57,9 @@ def delete_downloads(directory: RolloutDir) -> None:
 def locked(directory: RolloutDir, *, waits: bool) -> Iterator[None]:
     """Keep other processes from changing the folder. Unless it `waits`, raises RolloutError if one is doing so."""
     make_directories(directory.root)
-    descriptor = os.open(directory.root, os.O_RDONLY)
-    try:
+    with descriptor_of(directory.root) as descriptor:
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | (0 if waits else fcntl.LOCK_NB))
         except BlockingIOError as error:
             raise RolloutError("a rollout is changing this machine; see `windlass status`") from error
         yield
-    finally:
-        os.close(descriptor)

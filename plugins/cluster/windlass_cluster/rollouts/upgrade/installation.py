@@ -26,7 +26,7 @@ from typing import Literal, NamedTuple
 
 import windlass
 from windlass.cli.local.processes import table
-from windlass.files import make_directories, sync_directory, write_atomically
+from windlass.files import descriptor_of, make_directories, sync_directory, write_atomically
 from windlass.libc import checked, libc
 from windlass_cluster.processes import ProcessTable
 
@@ -165,11 +165,8 @@ class Installation:
 
     def _flush(self) -> None:
         """Flush the file system, which is much faster than flushing thousands of files."""
-        descriptor = os.open(self.site, os.O_RDONLY)
-        try:
+        with descriptor_of(self.site) as descriptor:
             checked(libc.syncfs(descriptor), f"cannot flush {self.site}")
-        finally:
-            os.close(descriptor)
 
     def _installed(self, info: Path) -> list[Path]:
         """Return the `.dist-info` directories in `site-packages` of the distribution that `info` describes."""
@@ -230,12 +227,9 @@ def _supervised(installation: Installation) -> Iterator[Path]:
 
 @contextmanager
 def _locked(path: Path, operation: int) -> Iterator[None]:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
+    with descriptor_of(path) as descriptor:
         fcntl.flock(descriptor, operation)
         yield
-    finally:
-        os.close(descriptor)
 
 
 def _project(info: Path) -> str:

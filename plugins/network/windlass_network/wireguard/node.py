@@ -16,9 +16,10 @@ from urllib.parse import urlsplit
 
 from windlass import ApiError, NetworkDriverError, Obj
 from windlass.aio import first, shielded, wait_event
+from windlass.apimachinery.meta import is_ready
 from windlass.apis.resources import NODES
 from windlass.logs import get_logger
-from windlass.objects import annotations_of, is_condition_true, labels_of
+from windlass.objects import annotations_of, labels_of
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostlib.encryption import REPORT, SETTING, Setting, Stage, setting_of
 from windlass_hostlib.following import NodeAccess
@@ -211,7 +212,7 @@ class Encryption:
     def _missing_tunnels(self, now: float) -> str:
         assert self._mesh is not None
         assert self.access is not None
-        ready = {node["metadata"]["name"] for node in self.access.nodes.list() if _is_ready(node)}
+        ready = {node["metadata"]["name"] for node in self.access.nodes.list() if is_ready(node)}
         missing = ready - {
             self._node["metadata"]["name"],
             *(tunnel.peer for tunnel in self._mesh.tunnels(now) if tunnel.is_up),
@@ -236,10 +237,6 @@ class Encryption:
                         await access.clock.sleep(RETRY_SECONDS)
                         continue
             await self._has_news.wait()
-
-
-def _is_ready(node: Obj) -> bool:
-    return is_condition_true((node.get("status") or {}).get("conditions"), "Ready")
 
 
 def _facts(node: Obj | None) -> object:

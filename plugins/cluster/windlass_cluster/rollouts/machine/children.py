@@ -1,6 +1,5 @@
 """Run the commands that load third-party code, which the helper itself never does."""
 
-import signal
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
@@ -8,11 +7,10 @@ from tempfile import TemporaryFile
 
 from windlass.cli.local.processes.records import clean_environment
 from windlass.config.cluster_plugins import FILE_VARIABLE
-from windlass.libc import libc
+from windlass.libc import die_with_parent
 from windlass_cluster.rollouts.machine.step import Host
 from windlass_cluster.rollouts.model import RolloutError
 
-PR_SET_PDEATHSIG = 1
 MAX_OUTPUT_CHARACTERS = 2000
 
 
@@ -30,7 +28,7 @@ def run_child(host: Host, title: str, command: Sequence[str], seconds: float, pl
                 env=clean_environment(variables),
                 timeout=seconds,
                 check=False,
-                preexec_fn=_die_with_parent,
+                preexec_fn=die_with_parent,  # or a restart would continue beside the next helper, which undoes it
             ).returncode
             failure = f"{title} failed" if code else ""
             reason = f"it exited with code {code} and no message; a plugin may have ended the process"
@@ -41,8 +39,3 @@ def run_child(host: Host, title: str, command: Sequence[str], seconds: float, pl
             output.seek(0)
             text = output.read().decode(errors="replace").strip()[-MAX_OUTPUT_CHARACTERS:] or reason
             raise RolloutError(f"{failure}: {text}" if text else failure)
-
-
-def _die_with_parent() -> None:
-    """Keep a restart from continuing beside the next helper, which undoes it."""
-    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.apimachinery.types import Obj
 from windlass.errors import NetworkDriverError
-from windlass_cluster.rollouts.upgrade.defaults.egress import has_no_way_out
+from windlass_cluster.rollouts.upgrade.defaults.egress import has_no_way_out, has_own_network
 from windlass_cluster.rollouts.upgrade.defaults.flows import answered_flows
 from windlass_cluster.rollouts.upgrade.defaults.survey import (
     MAX_NAMED,
@@ -212,7 +212,7 @@ def _describe(survey: Survey, bridge: str) -> Machine:
     return Machine(
         name,
         bridge,
-        pods={entry["ip"]: pod for pod in pods if _has_own_network(pod) for entry in pod["status"].get("podIPs") or ()},
+        pods={entry["ip"]: pod for pod in pods if has_own_network(pod) for entry in pod["status"].get("podIPs") or ()},
         members=[*ranges, *machines],
         cluster_ips={address for service in services for address in service["spec"].get("clusterIPs") or ()},
         needed={*_own_ports(survey, own), *_workload_ports(pods, slices, services, internal_ips(own))},
@@ -221,10 +221,6 @@ def _describe(survey: Survey, bridge: str) -> Machine:
         link_to=cache(_link_to),
         is_confined=partial(has_no_way_out, survey),
     )
-
-
-def _has_own_network(pod: Obj) -> bool:
-    return pod["status"].get("phase") == "Running" and not pod["spec"].get("hostNetwork")
 
 
 def _own_ports(survey: Survey, node: Obj) -> list[Port]:

@@ -29,7 +29,7 @@ def find(survey: Survey) -> Iterator[str]:
         return
     without_dns: dict[str, tuple[Obj, list[Obj]]] = {}
     without_node: dict[str, tuple[Obj, list[Obj]]] = {}
-    for pod in filter(_has_own_network, survey.objects("/api/v1/pods")):
+    for pod in filter(has_own_network, survey.objects("/api/v1/pods")):
         selecting = [policy for policy in policies if _selects(policy, pod)]
         if not selecting or any(map(is_accepted, selecting)):
             continue
@@ -65,7 +65,8 @@ def _acceptance(policy: Obj) -> str:
     return how_to_accept("networkpolicy", policy)
 
 
-def _has_own_network(pod: Obj) -> bool:
+def has_own_network(pod: Obj) -> bool:
+    """Return whether a pod runs, and not in its host's network."""
     return pod.get("status", {}).get("phase") == "Running" and not pod["spec"].get("hostNetwork")
 
 

@@ -60,6 +60,11 @@ def annotations_of(obj: Mapping[str, Any]) -> Mapping[str, str]:
     return (obj.get("metadata") or {}).get("annotations") or {}
 
 
+def spec_of(obj: Mapping[str, Any]) -> Obj:
+    """Return the object's spec, or {} if it has none."""
+    return obj.get("spec") or {}
+
+
 def is_sidecar(container: Mapping[str, Any]) -> bool:
     """Return whether an init container keeps running beside the pod's other containers."""
     return container.get("restartPolicy") == "Always"

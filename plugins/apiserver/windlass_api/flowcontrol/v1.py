@@ -9,7 +9,7 @@ from typing import Any
 
 from windlass.apimachinery.checks import dns_label, dns_subdomain, in_range, non_negative, positive
 from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each, not_supported, required
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, spec_of
 from windlass.apimachinery.names import validate_dns1123_label
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
@@ -213,10 +213,6 @@ class PriorityLevelConfiguration(ApiObject):
     status = Nested("Observed state of the priority level.", PriorityLevelConfigurationStatus)
 
 
-def _spec(obj: Obj) -> Mapping[str, Any]:
-    return obj.get("spec") or {}
-
-
 class FlowControlStrategy(Strategy, ABC):
     """Behaviour of both kinds."""
 
@@ -247,7 +243,9 @@ class FlowControlStrategy(Strategy, ABC):
         metadata = obj["metadata"]
         name = metadata.get("name")
         is_managed = annotations_of(obj).get(AUTO_UPDATE) == "true"
-        if not any(default["metadata"]["name"] == name and default["spec"] != _spec(obj) for default in self.defaults):
+        if not any(
+            default["metadata"]["name"] == name and default["spec"] != spec_of(obj) for default in self.defaults
+        ):
             return []
         if name in MANDATORY:
             return [f"spec: the change will be reverted: the spec of {name!r} is fixed"]
@@ -266,17 +264,17 @@ class FlowSchemaStrategy(FlowControlStrategy):
     columns = (
         Column(
             "PriorityLevel",
-            lambda obj, _now: (_spec(obj).get("priorityLevelConfiguration") or {}).get("name", ""),
+            lambda obj, _now: (spec_of(obj).get("priorityLevelConfiguration") or {}).get("name", ""),
             description="Priority level of the requests.",
         ),
         Column(
             "MatchingPrecedence",
-            lambda obj, _now: _spec(obj).get("matchingPrecedence", 0),
+            lambda obj, _now: spec_of(obj).get("matchingPrecedence", 0),
             description="Matching precedence; the lowest wins.",
         ),
         Column(
             "DistinguisherMethod",
-            lambda obj, _now: (_spec(obj).get("distinguisherMethod") or {}).get("type", "<none>"),
+            lambda obj, _now: (spec_of(obj).get("distinguisherMethod") or {}).get("type", "<none>"),
             description="How requests are divided into flows.",
         ),
         AGE,
@@ -334,7 +332,7 @@ def _only(
 
 
 def _limited(obj: Obj) -> Mapping[str, Any]:
-    return _spec(obj).get("limited") or {}
+    return spec_of(obj).get("limited") or {}
 
 
 def _queuing(name: str, field: str, description: str) -> Column:
@@ -349,7 +347,7 @@ class PriorityLevelStrategy(FlowControlStrategy):
 
     defaults = LEVELS
     columns = (
-        Column("Type", lambda obj, _now: _spec(obj).get("type", ""), description="Limited or Exempt."),
+        Column("Type", lambda obj, _now: spec_of(obj).get("type", ""), description="Limited or Exempt."),
         Column(
             "NominalConcurrencyShares",
             lambda obj, _now: _limited(obj).get("nominalConcurrencyShares", "<none>"),

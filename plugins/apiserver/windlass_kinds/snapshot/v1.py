@@ -117,8 +117,8 @@ def _part(obj: Mapping[str, Any], *path: str) -> Any:
     return obj or ""
 
 
-def _column(name: str, *path: str, description: str, priority: int = 0) -> Column:
-    return Column(name, lambda obj, _now: _part(obj, *path), description=description, priority=priority)
+def _column(name: str, *path: str, description: str) -> Column:
+    return Column(name, lambda obj, _now: _part(obj, *path), description=description)
 
 
 def _readiness() -> Column:

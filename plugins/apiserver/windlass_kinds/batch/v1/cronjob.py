@@ -4,6 +4,7 @@ from datetime import datetime
 from typing import Any
 
 from windlass.apimachinery.field_errors import invalid, not_supported, required
+from windlass.apimachinery.meta import spec_of
 from windlass.apimachinery.names import max_length_message
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column
@@ -70,10 +71,6 @@ class CronJob(ApiObject):
     status = Nested("Observed state of the CronJob.", CronJobStatus)
 
 
-def _spec(obj: Obj) -> Obj:
-    return obj.get("spec") or {}
-
-
 def _last(obj: Obj, now: datetime) -> str:
     moment = (obj.get("status") or {}).get("lastScheduleTime")
     return since(moment, now) if moment else NONE
@@ -85,13 +82,13 @@ class CronJobStrategy(WorkloadStrategy):
     template_path = "spec.jobTemplate.spec.template"
     unchecked_paths = ("spec.jobTemplate.metadata", *unchecked_template_metadata(template_path))
     columns = (
-        Column("Schedule", lambda obj, _now: _spec(obj).get("schedule", ""), description="When."),
+        Column("Schedule", lambda obj, _now: spec_of(obj).get("schedule", ""), description="When."),
         Column(
-            "Timezone", lambda obj, _now: _spec(obj).get("timeZone") or NONE, description="Time zone of the schedule."
+            "Timezone", lambda obj, _now: spec_of(obj).get("timeZone") or NONE, description="Time zone of the schedule."
         ),
         Column(
             "Suspend",
-            lambda obj, _now: str(bool(_spec(obj).get("suspend"))),
+            lambda obj, _now: str(bool(spec_of(obj).get("suspend"))),
             type="boolean",
             description="Whether the CronJob is suspended.",
         ),
@@ -126,7 +123,7 @@ class CronJobStrategy(WorkloadStrategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the schedule, the time zone, the name and the Job template."""
-        spec = _spec(obj)
+        spec = spec_of(obj)
         name = obj["metadata"].get("name") or ""
         found: list[FieldError] = []
         if len(name) > MAX_NAME:
@@ -143,7 +140,7 @@ class CronJobStrategy(WorkloadStrategy):
     def warnings(self, obj: Obj) -> list[str]:
         """Return the warnings of the Jobs' pods, and one for a schedule that is never due."""
         try:
-            Schedule(_spec(obj).get("schedule") or "")
+            Schedule(spec_of(obj).get("schedule") or "")
         except ScheduleError as error:
             return [*super().warnings(obj), f"spec.schedule: {error}"]
         return super().warnings(obj)

@@ -2,6 +2,7 @@
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, immutable, required
+from windlass.apimachinery.meta import spec_of
 from windlass.apimachinery.schema import Bool, Int, MapOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE, NAME
@@ -73,11 +74,6 @@ class VolumeAttachment(ApiObject):
     status = Nested("Observed state of the attachment.", VolumeAttachmentStatus)
 
 
-def _spec(obj: Obj) -> Obj:
-    found: Obj = obj.get("spec") or {}
-    return found
-
-
 def _validate_inline(spec: Obj) -> list[FieldError]:
     """Check that an inline volume is a CSI volume without the fields that only a PersistentVolume has."""
     found = [] if spec.get("csi") is not None else [required(f"{INLINE}.csi", "an inline volume must be a CSI volume")]
@@ -99,16 +95,16 @@ class VolumeAttachmentStrategy(Strategy):
         NAME,
         Column(
             "Attacher",
-            lambda obj, _now: _spec(obj).get("attacher") or "",
+            lambda obj, _now: spec_of(obj).get("attacher") or "",
             format="name",
             description="Driver that attaches.",
         ),
         Column(
             "PV",
-            lambda obj, _now: (_spec(obj).get("source") or {}).get("persistentVolumeName") or "",
+            lambda obj, _now: (spec_of(obj).get("source") or {}).get("persistentVolumeName") or "",
             description="The volume.",
         ),
-        Column("Node", lambda obj, _now: _spec(obj).get("nodeName") or "", description="The node."),
+        Column("Node", lambda obj, _now: spec_of(obj).get("nodeName") or "", description="The node."),
         Column(
             "Attached",
             lambda obj, _now: bool((obj.get("status") or {}).get("attached")),

@@ -10,24 +10,12 @@ from windlass.apimachinery.quantity import parse_quantity
 from windlass.errors import FieldError
 
 COMPUTE = frozenset({"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"})
-STANDARD = COMPUTE | {
-    "ephemeral-storage",
-    "requests.ephemeral-storage",
-    "limits.ephemeral-storage",
-    "requests.storage",
-    "pods",
-    "resourcequotas",
-    "services",
-    "replicationcontrollers",
-    "secrets",
-    "persistentvolumeclaims",
-    "configmaps",
-    "services.nodeports",
-    "services.loadbalancers",
-}
-HUGE_PAGES = ("hugepages-", "requests.hugepages-")
 LEGACY_COUNTS = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 """Core resources whose objects are also counted under their bare name; pods, services and claims count their own."""
+COUNTED = LEGACY_COUNTS | {"pods", "services", "persistentvolumeclaims", "services.nodeports", "services.loadbalancers"}
+STORAGE = frozenset({"ephemeral-storage", "requests.ephemeral-storage", "limits.ephemeral-storage", "requests.storage"})
+STANDARD = COMPUTE | STORAGE | COUNTED
+HUGE_PAGES = ("hugepages-", "requests.hugepages-")
 
 TERMINATING = "Terminating"
 NOT_TERMINATING = "NotTerminating"
@@ -74,20 +62,6 @@ def validate_amounts(amounts: Mapping[str, Any] | None, path: str) -> list[Field
         amount = parse_quantity(value)
         if amount < 0:
             found.append(invalid(item, value, "must be greater than or equal to 0"))
-        elif (_is_counted(name) or is_extended(name)) and amount != amount.to_integral_value():
+        elif (name in COUNTED or is_extended(name)) and amount != amount.to_integral_value():
             found.append(invalid(item, value, "must be an integer"))
     return found
-
-
-def _is_counted(name: str) -> bool:
-    return name in {
-        "pods",
-        "resourcequotas",
-        "services",
-        "replicationcontrollers",
-        "secrets",
-        "persistentvolumeclaims",
-        "configmaps",
-        "services.nodeports",
-        "services.loadbalancers",
-    }

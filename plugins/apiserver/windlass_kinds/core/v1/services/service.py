@@ -5,6 +5,7 @@ from datetime import datetime
 
 from windlass.apimachinery import names
 from windlass.apimachinery.checks import port
+from windlass.apimachinery.meta import spec_of
 from windlass.apimachinery.schema import Bool, Int, IntOrString, ListOf, MapOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
 from windlass.apimachinery.table import AGE
@@ -175,12 +176,8 @@ class Service(ApiObject):
     status = Nested("Observed state of the Service.", ServiceStatus)
 
 
-def _spec(obj: Obj) -> Obj:
-    return obj.get("spec") or {}
-
-
 def _external(obj: Obj, _now: datetime) -> str:
-    spec = _spec(obj)
+    spec = spec_of(obj)
     if spec.get("type") == "ExternalName":
         return str(spec.get("externalName", ""))
     ingress = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
@@ -192,13 +189,13 @@ def _external(obj: Obj, _now: datetime) -> str:
 def _ports(obj: Obj, _now: datetime) -> str:
     listed = [
         f"{port['port']}{':' + str(port['nodePort']) if port.get('nodePort') else ''}/{port.get('protocol', 'TCP')}"
-        for port in _spec(obj).get("ports") or ()
+        for port in spec_of(obj).get("ports") or ()
     ]
     return ",".join(listed) or NONE
 
 
 def _selector(obj: Obj, _now: datetime) -> str:
-    return ",".join(f"{key}={value}" for key, value in sorted((_spec(obj).get("selector") or {}).items())) or NONE
+    return ",".join(f"{key}={value}" for key, value in sorted((spec_of(obj).get("selector") or {}).items())) or NONE
 
 
 class ServiceStrategy(Strategy):
@@ -208,8 +205,8 @@ class ServiceStrategy(Strategy):
     delete_returns_object = True
     allow_create_on_update = True
     columns = (
-        Column("Type", lambda obj, _now: _spec(obj).get("type", ""), description="Type of the Service."),
-        Column("Cluster-IP", lambda obj, _now: _spec(obj).get("clusterIP") or NONE, description="Address inside."),
+        Column("Type", lambda obj, _now: spec_of(obj).get("type", ""), description="Type of the Service."),
+        Column("Cluster-IP", lambda obj, _now: spec_of(obj).get("clusterIP") or NONE, description="Address inside."),
         Column("External-IP", _external, description="Addresses outside."),
         Column("Port(s)", _ports, description="The ports."),
         AGE,
@@ -242,7 +239,7 @@ class ServiceStrategy(Strategy):
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
         """Keep the status and the allocated values. Drop the fields of the former type or policy."""
         super().prepare_for_update(new, old)
-        before = _spec(old)
+        before = spec_of(old)
         after = new.setdefault("spec", {})
         keep_allocated(after, before)
         drop_unused(after, before)
@@ -262,11 +259,11 @@ class ServiceStrategy(Strategy):
 
         This applies while the Service's type has them.
         """
-        return validate_service_update(_spec(new), _spec(old))
+        return validate_service_update(spec_of(new), spec_of(old))
 
     def warnings(self, obj: Obj) -> list[str]:
         """Warn about ambiguous addresses, and about fields that this type of Service ignores."""
-        spec = _spec(obj)
+        spec = spec_of(obj)
         found = [*_ignored_fields(spec)]
         found += address_warnings(obj, "spec.externalIPs", "spec.loadBalancerSourceRanges", "spec.loadBalancerIP")
         if spec.get("trafficDistribution") == "PreferClose":
@@ -275,7 +272,7 @@ class ServiceStrategy(Strategy):
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
         """Select by address and type."""
-        return {"spec.clusterIP": _spec(obj).get("clusterIP", ""), "spec.type": _spec(obj).get("type", "")}
+        return {"spec.clusterIP": spec_of(obj).get("clusterIP", ""), "spec.type": spec_of(obj).get("type", "")}
 
 
 def _ignored_fields(spec: Obj) -> Iterator[str]:

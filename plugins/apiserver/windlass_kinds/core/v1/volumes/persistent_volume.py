@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from datetime import datetime
 
-from windlass.apimachinery.meta import annotations_of, deep_copy_json, keep_annotations
+from windlass.apimachinery.meta import annotations_of, deep_copy_json, keep_annotations, spec_of
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
@@ -109,13 +109,8 @@ class PersistentVolume(ApiObject):
     status = Nested("Observed state of the volume.", PersistentVolumeStatus)
 
 
-def _spec(obj: Obj) -> Obj:
-    found: Obj = obj.get("spec") or {}
-    return found
-
-
 def _claim(obj: Obj, _now: datetime) -> str:
-    reference = _spec(obj).get("claimRef")
+    reference = spec_of(obj).get("claimRef")
     return f"{reference.get('namespace') or ''}/{reference.get('name') or ''}" if reference else ""
 
 
@@ -125,15 +120,15 @@ class PersistentVolumeStrategy(Strategy):
     metadata_written_by_status = ALL_STATUS_METADATA
     delete_returns_object = True
     columns = (
-        Column("Capacity", lambda obj, _now: shown_storage(_spec(obj).get("capacity")), description="Size."),
+        Column("Capacity", lambda obj, _now: shown_storage(spec_of(obj).get("capacity")), description="Size."),
         Column(
             "Access Modes",
-            lambda obj, _now: short_modes(_spec(obj).get("accessModes")),
+            lambda obj, _now: short_modes(spec_of(obj).get("accessModes")),
             description="Access modes of the volume.",
         ),
         Column(
             "Reclaim Policy",
-            lambda obj, _now: _spec(obj).get("persistentVolumeReclaimPolicy") or "",
+            lambda obj, _now: spec_of(obj).get("persistentVolumeReclaimPolicy") or "",
             description="Reclaim policy of the volume.",
         ),
         Column("Status", lambda obj, _now: shown_phase(obj), description="Phase."),
@@ -141,7 +136,7 @@ class PersistentVolumeStrategy(Strategy):
         Column("StorageClass", lambda obj, _now: storage_class_of(obj), description="Class."),
         Column(
             "VolumeAttributesClass",
-            lambda obj, _now: _spec(obj).get("volumeAttributesClassName") or UNSET,
+            lambda obj, _now: spec_of(obj).get("volumeAttributesClassName") or UNSET,
             description="VolumeAttributesClass of the volume.",
         ),
         Column(
@@ -152,7 +147,7 @@ class PersistentVolumeStrategy(Strategy):
         AGE,
         Column(
             "VolumeMode",
-            lambda obj, _now: _spec(obj).get("volumeMode") or UNSET,
+            lambda obj, _now: spec_of(obj).get("volumeMode") or UNSET,
             priority=1,
             description="File system or block device.",
         ),
@@ -160,7 +155,7 @@ class PersistentVolumeStrategy(Strategy):
 
     def default(self, obj: Obj) -> None:
         """Round the capacity, and set the phase."""
-        round_amounts(_spec(obj).get("capacity"))
+        round_amounts(spec_of(obj).get("capacity"))
         obj.setdefault("status", {}).setdefault("phase", "Pending")
 
     def prepare_for_create(self, obj: Obj) -> None:
@@ -179,8 +174,8 @@ class PersistentVolumeStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the capacity, the access modes, the source and the node affinity."""
-        found = validate_volume_spec(_spec(obj), "spec")
-        return [*found, *validate_iscsi_name(obj["metadata"].get("name", ""), _spec(obj), "metadata.name")]
+        found = validate_volume_spec(spec_of(obj), "spec")
+        return [*found, *validate_iscsi_name(obj["metadata"].get("name", ""), spec_of(obj), "metadata.name")]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to the source, the volume mode and the node affinity."""
@@ -188,7 +183,7 @@ class PersistentVolumeStrategy(Strategy):
 
     def warnings(self, obj: Obj) -> list[str]:
         """Warn about a reclaim policy that is not implemented."""
-        recycles = _spec(obj).get("persistentVolumeReclaimPolicy") == "Recycle"
+        recycles = spec_of(obj).get("persistentVolumeReclaimPolicy") == "Recycle"
         return [RECYCLE_WARNING] if recycles else []
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

@@ -1,6 +1,6 @@
 """PersistentVolumeClaims."""
 
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, spec_of
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
@@ -61,14 +61,9 @@ class PersistentVolumeClaim(ApiObject):
     status = Nested("Observed state of the claim.", PersistentVolumeClaimStatus)
 
 
-def _spec(obj: Obj) -> Obj:
-    found: Obj = obj.get("spec") or {}
-    return found
-
-
 def _of_bound(obj: Obj, field: str) -> Obj | None:
     """Return a part of the status once the claim has a volume."""
-    return (obj.get("status") or {}).get(field) if _spec(obj).get("volumeName") else None
+    return (obj.get("status") or {}).get(field) if spec_of(obj).get("volumeName") else None
 
 
 class PersistentVolumeClaimStrategy(Strategy):
@@ -78,10 +73,10 @@ class PersistentVolumeClaimStrategy(Strategy):
     delete_returns_object = True
     columns = (
         Column("Status", lambda obj, _now: shown_phase(obj), description="Phase."),
-        Column("Volume", lambda obj, _now: _spec(obj).get("volumeName") or "", description="Volume of the claim."),
+        Column("Volume", lambda obj, _now: spec_of(obj).get("volumeName") or "", description="Volume of the claim."),
         Column(
             "Capacity",
-            lambda obj, _now: shown_storage(_of_bound(obj, "capacity")) if _spec(obj).get("volumeName") else "",
+            lambda obj, _now: shown_storage(_of_bound(obj, "capacity")) if spec_of(obj).get("volumeName") else "",
             description="Size of the volume.",
         ),
         Column(
@@ -92,13 +87,13 @@ class PersistentVolumeClaimStrategy(Strategy):
         Column("StorageClass", lambda obj, _now: storage_class_of(obj), description="Class."),
         Column(
             "VolumeAttributesClass",
-            lambda obj, _now: _spec(obj).get("volumeAttributesClassName") or UNSET,
+            lambda obj, _now: spec_of(obj).get("volumeAttributesClassName") or UNSET,
             description="VolumeAttributesClass of the volume.",
         ),
         AGE,
         Column(
             "VolumeMode",
-            lambda obj, _now: _spec(obj).get("volumeMode") or UNSET,
+            lambda obj, _now: spec_of(obj).get("volumeMode") or UNSET,
             priority=1,
             description="File system or block device.",
         ),
@@ -108,13 +103,13 @@ class PersistentVolumeClaimStrategy(Strategy):
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
         """Drop the data sources that Kubernetes ignores."""
-        spec = _spec(new)
+        spec = spec_of(new)
         source = spec.get("dataSourceRef") or spec.get("dataSource") or {}
         if str(source.get("apiGroup")).endswith(".windlass.dev"):
             return []  # no manifest for Kubernetes relies on that, and the volume would silently be empty
         foreign = ("dataSourceRef",) if (spec.get("dataSourceRef") or {}).get("namespace") else ()
         warnings = drop_fields(spec, "spec", *foreign)
-        is_alone = "dataSource" in spec and "dataSourceRef" not in spec and "dataSource" not in _spec(old or {})
+        is_alone = "dataSource" in spec and "dataSourceRef" not in spec and "dataSource" not in spec_of(old or {})
         if is_alone and not is_claim_or_snapshot(spec["dataSource"]):
             del spec["dataSource"]
             warnings.append("spec.dataSource: dropped, because it names no claim or VolumeSnapshot; use dataSourceRef")
@@ -122,11 +117,11 @@ class PersistentVolumeClaimStrategy(Strategy):
 
     def default(self, obj: Obj) -> None:
         """Copy one form of the data source to the other, round the amounts, and set the phase."""
-        normalize_data_sources(_spec(obj))
+        normalize_data_sources(spec_of(obj))
         status = obj.setdefault("status", {})
         status.setdefault("phase", "Pending")
         round_amounts(
-            *(_spec(obj).get("resources") or {}).values(), status.get("capacity"), status.get("allocatedResources")
+            *(spec_of(obj).get("resources") or {}).values(), status.get("capacity"), status.get("allocatedResources")
         )
 
     def prepare_for_create(self, obj: Obj) -> None:

@@ -6,7 +6,6 @@ from typing import Any
 from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each, not_supported, required
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.containers.mount_validation import validate_no_backsteps
 from windlass_kinds.core.v1.placement.validation import validate_node_selector
 from windlass_kinds.core.v1.volumes.access_modes import (
     ATTRIBUTES,
@@ -16,31 +15,9 @@ from windlass_kinds.core.v1.volumes.access_modes import (
 )
 from windlass_kinds.core.v1.volumes.source_validation import validate_external_source
 from windlass_kinds.core.v1.volumes.validation import validate_source
+from windlass_kinds.rules import claimed_volumes
 
-SOURCES = (
-    "awsElasticBlockStore",
-    "azureDisk",
-    "azureFile",
-    "cephfs",
-    "cinder",
-    "csi",
-    "fc",
-    "flexVolume",
-    "flocker",
-    "gcePersistentDisk",
-    "glusterfs",
-    "hostPath",
-    "iscsi",
-    "local",
-    "nfs",
-    "photonPersistentDisk",
-    "portworxVolume",
-    "quobyte",
-    "rbd",
-    "scaleIO",
-    "storageos",
-    "vsphereVolume",
-)
+SOURCES = tuple(sorted({*claimed_volumes.SOURCES, "csi"}))
 SECRETS = ("controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 MAX_DRIVER_LENGTH = 63
 STABLE_LABELS = {
@@ -108,7 +85,7 @@ def _validate_sources(spec: Spec, path: str) -> list[FieldError]:
     if given[0] == "local":
         if spec.get("nodeAffinity") is None:
             found.append(required(f"{path}.nodeAffinity", "Local volume requires node affinity"))
-        return found + _validate_local(source, place)
+        return found + validate_source("hostPath", source, place)  # its path has the same rules
     if given[0] == "csi":
         return found + _validate_csi(source, place)
     return [
@@ -116,11 +93,6 @@ def _validate_sources(spec: Spec, path: str) -> list[FieldError]:
         *validate_source(given[0], source, place),
         *validate_external_source(given[0], source, place, persistent=True),
     ]
-
-
-def _validate_local(source: Spec, path: str) -> list[FieldError]:
-    value = source.get("path") or ""
-    return validate_no_backsteps(value, f"{path}.path") if value else [required(f"{path}.path")]
 
 
 def validate_driver_name(name: str, path: str) -> list[FieldError]:

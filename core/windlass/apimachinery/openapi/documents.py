@@ -13,10 +13,7 @@ from windlass.version import KUBERNETES_LEVEL
 Json = dict[str, Any]
 
 _BEARER = {"type": "apiKey", "in": "header", "name": "authorization", "description": "Bearer token."}
-
-
-def _info(version: str) -> Json:
-    return {"title": "Windlass", "version": version}
+_INFO = {"title": "Windlass", "version": f"v{KUBERNETES_LEVEL}.0"}
 
 
 def _parts(
@@ -33,14 +30,12 @@ def _parts(
     return dict(sorted(paths.items())), dict(sorted(found.items()))
 
 
-def build_v2(
-    kinds: Iterable[KindDefinition], attached: Attached | None = None, *, version: str = f"v{KUBERNETES_LEVEL}.0"
-) -> Json:
+def build_v2(kinds: Iterable[KindDefinition], attached: Attached | None = None) -> Json:
     """Return the Swagger 2.0 document of all kinds (`GET /openapi/v2`)."""
     paths, definitions = _parts(kinds, OpenApiVersion.V2, attached)
     return {
         "swagger": "2.0",
-        "info": _info(version),
+        "info": _INFO,
         "paths": paths,
         "definitions": definitions,
         "securityDefinitions": {"BearerToken": _BEARER},
@@ -48,19 +43,13 @@ def build_v2(
     }
 
 
-def build_v3(
-    kinds: Iterable[KindDefinition],
-    group_version: str,
-    attached: Attached | None = None,
-    *,
-    version: str = f"v{KUBERNETES_LEVEL}.0",
-) -> Json:
+def build_v3(kinds: Iterable[KindDefinition], group_version: str, attached: Attached | None = None) -> Json:
     """Return the OpenAPI 3.0 document of one group version, `v1` or `apps/v1` (`GET /openapi/v3/apis/apps/v1`)."""
     members = [kind for kind in kinds if kind.api_version == group_version]
     paths, schemas = _parts(members, OpenApiVersion.V3, attached)
     return {
         "openapi": "3.0.0",
-        "info": _info(version),
+        "info": _INFO,
         "paths": paths,
         "components": {"schemas": schemas, "securitySchemes": {"BearerToken": _BEARER}},
     }

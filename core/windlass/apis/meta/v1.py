@@ -35,22 +35,6 @@ class TypeMeta(MetaSchema):
     kind = Str("Kind of the object in CamelCase, such as `Deployment`.")
 
 
-class ShardInfo(MetaSchema):
-    """The part of a collection that a list has."""
-
-    selector = Str("Selector of the shard.", required=True)
-
-
-class ListMeta(MetaSchema):
-    """List metadata: the resource version and pagination state."""
-
-    continue_ = Str("Token to pass as `continue` to get the next page. Empty on the last page.")
-    remaining_item_count = Int("Number of objects after this page, if known.", bits=64)
-    resource_version = Str("Resource version at which the list was read. Pass it to a watch to receive later changes.")
-    self_link = Str("Deprecated and never set.")
-    shard_info = Nested("Never set, because lists are not sharded.", ShardInfo)
-
-
 class OwnerReference(MetaSchema):
     """Identifies an owner. The garbage collector deletes an object when all of its owners have been deleted."""
 
@@ -168,74 +152,3 @@ class StatusCondition(ObjectSchema):
     reason = Str("Machine-readable cause of the last transition, in CamelCase.")
     status = Str("State of the condition: True, False or Unknown.", required=True, allow_empty=True)
     type = Str("Condition type.", required=True, allow_empty=True)
-
-
-class Preconditions(MetaSchema):
-    """Preconditions of a deletion. If one is not met, the request fails with 409 Conflict."""
-
-    resource_version = Str("Resource version that the object must have.")
-    uid = Str("UID that the object must have.")
-
-
-class DeleteOptions(TypeMeta):
-    """Options of a delete request."""
-
-    dry_run = ListOf("Set to `All` to run every check without deleting anything.", Str("Stage to leave out."))
-    grace_period_seconds = Int(
-        "Grace period in seconds. 0 deletes immediately. The default depends on the kind.", bits=64
-    )
-    ignore_store_read_error_with_cluster_breaking_potential = Bool(
-        "Whether to delete an object that cannot be read from storage. "
-        "This skips its finalizers and can break workloads."
-    )
-    orphan_dependents = Bool(
-        "Deprecated; use `propagationPolicy`. If true, dependents are orphaned instead of deleted."
-    )
-    preconditions = Nested("Preconditions that the object must meet to be deleted.", Preconditions)
-    propagation_policy = Str(
-        "How dependents are handled: Orphan keeps them, Background deletes them afterwards, "
-        "Foreground deletes them first."
-    )
-
-
-class StatusCause(MetaSchema):
-    """One cause of a failed request."""
-
-    field = Str("Path of the field that caused the error.")
-    message = Str("Error message in human-readable form.")
-    reason = Str("Machine-readable error type, such as `FieldValueRequired`.")
-
-
-class StatusDetails(MetaSchema):
-    """Details of a failed request."""
-
-    causes = ListOf("Individual errors, such as one for each invalid field.", StatusCause)
-    group = Str("API group of the object that the error is about.")
-    kind = Str("Kind or resource of the object that the error is about.")
-    name = Str("Name of the object that the error is about.")
-    retry_after_seconds = Int("Number of seconds to wait before retrying.")
-    uid = Str("UID of the object that the error is about.")
-
-
-class Status(TypeMeta):
-    """The result of a request that returns no object, usually an error."""
-
-    code = Int("HTTP status code of the response.")
-    details = Nested("The affected object and the causes of the error.", StatusDetails)
-    message = Str("Details in human-readable form.")
-    metadata = Nested("List metadata, such as a continue token.", ListMeta)
-    reason = Str("Machine-readable cause of the failure, such as `NotFound`.")
-    status = Str("`Success` or `Failure`.")
-
-
-class PartialObjectMetadata(TypeMeta):
-    """Only the metadata of an object of any kind."""
-
-    metadata = Nested("Name, namespace, labels and other metadata.", ObjectMeta)
-
-
-class PartialObjectMetadataList(TypeMeta):
-    """A list that contains only the metadata of each object."""
-
-    items = ListOf("The objects.", PartialObjectMetadata, required=True)
-    metadata = Nested("Metadata of the list.", ListMeta)

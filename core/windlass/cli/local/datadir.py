@@ -109,10 +109,6 @@ class DataDir:
         """Return the state directory of a host agent, its runtime and its network."""
         return self.root / "agent" / node
 
-    def dns_keeper(self, node: str) -> Path:
-        """Return the socket of the process that holds a node's DNS listeners while its agent restarts."""
-        return self.agent(node) / "dns_drivers/builtin/standby.sock"
-
     def docker(self, node: str) -> Path:
         """Return the directory of a host's private Docker daemon."""
         return self.root / "docker" / node

@@ -1,4 +1,4 @@
-"""policy/v1: PodDisruptionBudgets and Evictions."""
+"""policy/v1: PodDisruptionBudgets."""
 
 import re
 from datetime import datetime
@@ -11,7 +11,7 @@ from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, KindDefini
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.meta.v1 import ApiObject, Condition, DeleteOptions, LabelSelector
+from windlass.apis.meta.v1 import ApiObject, Condition, LabelSelector
 from windlass.apis.meta.validation import validate_status_conditions
 from windlass.apis.resources import PODDISRUPTIONBUDGETS
 from windlass.errors import FieldError
@@ -21,15 +21,6 @@ from windlass_kinds.rules.disruption_budgets import ALWAYS_ALLOW
 OPENAPI_PREFIX = "io.k8s.api.policy.v1"
 IF_HEALTHY_BUDGET = "IfHealthyBudget"
 COUNTS = ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPods")
-
-
-class Eviction(ApiObject):
-    """Requests the deletion of the pod of the same name.
-
-    It fails with 429 if that would violate a disruption budget.
-    """
-
-    delete_options = Nested("Options for deleting the pod.", DeleteOptions)
 
 
 class PodDisruptionBudgetSpec(ObjectSchema):

@@ -128,9 +128,9 @@ def _compiled_or_none(schema: Any) -> CompiledSchema | None:
     return CompiledSchema(schema) if isinstance(schema, Mapping) else None
 
 
-def validate_value(schema: Schema, value: Any, place: Node = None, *, old: Any = ABSENT) -> list[FieldError]:
+def validate_value(schema: Schema, value: Any, place: Node = None) -> list[FieldError]:
     """Validate one value, as `CompiledSchema.validate` does."""
-    return CompiledSchema(schema).validate(value, place, old=old)
+    return CompiledSchema(schema).validate(value, place)
 
 
 def _wanted(schema: Schema) -> str:

@@ -11,7 +11,6 @@ from windlass.apis.scale import Scale
 from windlass.testing.kinds import builtin_scheme
 from windlass.version import KUBERNETES_LEVEL
 from windlass_kinds.core.v1.pods import binding
-from windlass_kinds.policy import v1 as policy
 from windlass_kinds.snapshot import v1 as snapshot
 
 FOLDER = Path(kubernetes_validate.__file__).parent / "kubernetes-json-schema" / f"v{KUBERNETES_LEVEL}.0-local"
@@ -22,11 +21,7 @@ ROOTS = (
     *(kind.schema for kind in KINDS),
     Scale,
     binding.Binding,
-    policy.Eviction,
-    meta.Status,
     meta.Condition,
-    meta.ListMeta,
-    meta.DeleteOptions,
     meta.ObjectMeta,
 )
 

@@ -4,7 +4,6 @@ import pytest
 
 from windlass.apimachinery.decoding.decode import decode
 from windlass_kinds.node.v1 import KINDS as RUNTIME_KINDS
-from windlass_kinds.policy.v1 import Eviction
 from windlass_kinds.scheduling.v1 import KINDS as PRIORITY_KINDS
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
@@ -69,8 +68,3 @@ def test_a_runtime_class_needs_a_handler():
 def test_a_runtime_class_keeps_its_handler():
     found = RUNTIME.strategy.validate_update(make(RUNTIME, handler="b"), make(RUNTIME, handler="a"))
     assert [error.message for error in found] == ['Invalid value: "b": field is immutable']
-
-
-def test_an_eviction_carries_delete_options():
-    body = {"metadata": {"name": "web"}, "deleteOptions": {"gracePeriodSeconds": 5, "preconditions": {"uid": "1"}}}
-    assert decode(Eviction, body).obj == body

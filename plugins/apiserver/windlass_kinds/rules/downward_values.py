@@ -7,6 +7,8 @@ from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.apimachinery.types import ObjView
 
+ESCAPES = {ord(sign): f"\\{letter}" for sign, letter in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)}
+
 
 def format_map(values: Mapping[str, str]) -> str:
     """Format labels or annotations for a file: one `key="value"` line each, sorted, and quoted as in Go."""
@@ -15,22 +17,14 @@ def format_map(values: Mapping[str, str]) -> str:
 
 def quote(text: str) -> str:
     """Quote a string as Go's `%q` does: printable characters as they are, the others escaped."""
-    short = {
-        '"': '\\"',
-        "\\": "\\\\",
-        "\a": "\\a",
-        "\b": "\\b",
-        "\f": "\\f",
-        "\n": "\\n",
-        "\r": "\\r",
-        "\t": "\\t",
-        "\v": "\\v",
-    }
-    return '"' + "".join(short.get(char) or (char if char.isprintable() else _escaped(char)) for char in text) + '"'
+    escaped = text.translate(ESCAPES)
+    return f'"{escaped if escaped.isprintable() else "".join(map(_printable, escaped))}"'
 
 
-def _escaped(char: str) -> str:
-    code = ord(char)
+def _printable(character: str) -> str:
+    code = ord(character)
+    if character.isprintable():
+        return character
     if code < 0x80:
         return f"\\x{code:02x}"
     return f"\\u{code:04x}" if code <= 0xFFFF else f"\\U{code:08x}"

@@ -9,9 +9,9 @@ from windlass_kinds.cel.budget import limit_length
 from windlass_kinds.cel.errors import EvaluationError
 from windlass_kinds.cel.library.conversions import decode, format_double
 from windlass_kinds.cel.library.overloads import overload
-from windlass_kinds.cel.library.strings import ESCAPES
 from windlass_kinds.cel.library.times import format_duration, format_timestamp
 from windlass_kinds.cel.values import static_name
+from windlass_kinds.rules.downward_values import quote
 
 _SUPERSCRIPTS = str.maketrans("-0123456789", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹", "+")
 _TEXTS: dict[str, Callable[[Any], str]] = {
@@ -116,9 +116,9 @@ def _literal(value: Any) -> str:
     text = _TEXTS[kind](value)
     match kind:
         case "string":
-            return _quoted(text)
+            return quote(text)
         case "bytes":
-            return f"b{_quoted(text)}"
+            return f"b{quote(text)}"
         case "duration" | "timestamp":
             return f'{kind}("{text}")'
         case "double":
@@ -131,17 +131,3 @@ def _entry(entry: tuple[Any, Any]) -> tuple[str, str]:
     if not isinstance(key, str | int):
         raise EvaluationError(f"error during formatting: a map key may not be of type {static_name(type(key))}")
     return _literal(key), _literal(value)
-
-
-def _quoted(text: str) -> str:
-    escaped = text.translate(ESCAPES)
-    return f'"{escaped if escaped.isprintable() else "".join(map(_printable, escaped))}"'
-
-
-def _printable(character: str) -> str:
-    code = ord(character)
-    if character.isprintable():
-        return character
-    if code < 0x80:
-        return f"\\x{code:02x}"
-    return f"\\u{code:04x}" if code <= 0xFFFF else f"\\U{code:08x}"

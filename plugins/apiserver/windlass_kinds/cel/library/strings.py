@@ -6,12 +6,12 @@ from typing import Any
 from windlass_kinds.cel.budget import limit_length
 from windlass_kinds.cel.errors import EvaluationError, no_overload
 from windlass_kinds.cel.library.overloads import Use, declare, overload
+from windlass_kinds.rules.downward_values import ESCAPES
 
 _LOWER = str.maketrans(string.ascii_uppercase, string.ascii_lowercase)
 _UPPER = str.maketrans(string.ascii_lowercase, string.ascii_uppercase)
 _SPACES = string.whitespace + "\x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)))
 """Unicode's white space. Python also counts four control characters."""
-ESCAPES = {ord(sign): f"\\{letter}" for sign, letter in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)}
 
 declare("contains(string) -> bool", str.__contains__, on="string")
 declare("startsWith(string) -> bool", str.startswith, on="string")

@@ -68,6 +68,8 @@ class FakeApi:
             raise ConflictError("uid differs")
         assert grace_period_seconds == 0
         del self.objects[resource.plural, namespace, name]
+        self.version += 1
+        found["metadata"]["resourceVersion"] = str(self.version)
         if self.on_event:
             self.on_event("DELETED", found, None)
 

@@ -152,6 +152,7 @@ class AgentContext:
     `egress` applies the cluster's limit on egress to them, and is None on a simulated node.
     `attached` has the namespace and the label keys of the pod that last had each address, for the cluster DNS.
     `neighbours` has the names and addresses of the Docker containers that the pod with each address reaches.
+    `orphans` has a task for each pod that still stops although the API no longer has it, with that pod's namespace.
     """
 
     node_name: str
@@ -189,6 +190,7 @@ class AgentContext:
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
     neighbours: dict[str, frozenset[tuple[str, str]]] = field(default_factory=dict)
+    orphans: dict[asyncio.Task[Any], str] = field(default_factory=dict)
     presence: PresenceSyncing | None = None
     layers: LayerSource | None = None
     held: HeldContainers = field(default_factory=HeldContainers)

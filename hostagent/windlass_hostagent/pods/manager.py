@@ -4,17 +4,17 @@ import asyncio
 import itertools
 import math
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from windlass import NetworkDriverError, Obj, RuntimeDriverError
-from windlass.aio import every, first, wait_event
+from windlass.aio import Deadline, every, first, wait_event
 from windlass.apimachinery.meta import key_of, namespaced_name
 from windlass.apis.resources import NODES
 from windlass.clock import housekeeping, rfc3339
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.runtime import ContainerState, SandboxStatus
+from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.metrics import RELIST_INTERVALS, RELISTS
 from windlass_hostagent.pod_fields import priority_of
@@ -25,7 +25,7 @@ from windlass_hostagent.pods.admission import (
     undeclared,
     unsupported,
 )
-from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.context import AgentContext, is_newer
 from windlass_hostagent.pods.extra_runtimes.adoption import LateAdoption
 from windlass_hostagent.pods.features import declared_features
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
@@ -36,8 +36,9 @@ from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.own_runtime import as_monitored, default_runtime
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
-from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, deletion_grace
+from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
 from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.termination_record import recorded_pod
 from windlass_hostagent.pods.trial import TrialWorker
 from windlass_hostagent.pods.worker import PodWorker
 from windlass_hostagent.static.manifest import is_mirror, is_static
@@ -75,6 +76,7 @@ class PodManager:
         self.adopted = asyncio.Event()
         """Set once the pods that existed at the agent's start have workers."""
         self._early: dict[str, Obj] = {}
+        """Pods that came before the agent could start workers, or before their own earlier worker had ended."""
         self._awaiting_node: dict[str, Obj] = {}
         """Pods that the cached Node does not match. They have no worker until the Node has been read again."""
         self._announcer = Announcer(context.clock)
@@ -119,14 +121,15 @@ class PodManager:
         if event_type == "DELETED" or new is None:
             last = old or new
             if last is not None and not self._is_mirror(last):
-                self._forget(last["metadata"]["uid"])
+                self._forget(last)
             return
         if self._is_mirror(new):
             return
         uid = new["metadata"]["uid"]
         if old is not None and old["metadata"]["uid"] != uid:
-            self._forget(old["metadata"]["uid"])
-        if self._group is None:
+            self._forget(old)
+        is_restored = event_type == "ADDED" and uid in self._workers and self._workers[uid].is_gone
+        if self._group is None or is_restored or uid in self._early:
             self._early[uid] = new
         elif uid in self._workers:
             self._workers[uid].update(new)
@@ -168,12 +171,29 @@ class PodManager:
         if self.mirrors is not None and not pod["metadata"].get("deletionTimestamp"):
             self.mirrors.note(pod)
 
-    def _forget(self, uid: str) -> None:
+    def _forget(self, last: Obj) -> None:
+        """Stop a pod that has left the API.
+
+        A watch reports a forced deletion, with a new version. If a list merely lacks the pod, as after a restore,
+        nobody has asked to cut its grace period short.
+        """
+        uid = last["metadata"]["uid"]
         self._finished.discard(uid)
         self._early.pop(uid, None)
         self._awaiting_node.pop(uid, None)
-        if uid in self._workers:
-            self._workers[uid].gone()
+        worker = self._workers.get(uid)
+        if worker is None:
+            return
+        if worker.has_containers and is_newer(worker.pod, last):
+            assert self._group is not None
+            worker.gone(deletion_grace(last))
+            self._note_orphan(last, self._group.create_task(worker.ended.wait()))
+        else:
+            worker.gone()
+
+    def _note_orphan(self, pod: Obj, stop: asyncio.Task[Any]) -> None:
+        self._context.orphans[stop] = pod["metadata"]["namespace"]
+        stop.add_done_callback(self._context.orphans.pop)
 
     def _adopt(self, pod: Obj, *, node_is_fresh: bool = False) -> None:
         """Start a worker, which takes over the pod's existing sandboxes."""
@@ -254,6 +274,8 @@ class PodManager:
             self._finished.add(uid)
         for sandbox_id in self._sandbox_ids.pop(uid, ()):
             self._by_sandbox.pop(sandbox_id, None)
+        if uid in self._early:
+            self._adopt(self._early.pop(uid))
 
     async def try_pod(self) -> str:
         """Sync and remove a trial pod. Return what did not work, or ''."""
@@ -293,9 +315,10 @@ class PodManager:
         await wait_synced()
         known = dict(self._early)  # no worker may start during the collection, so events still go to `_early`
         clock = self._context.clock
-        await first(self._collect_sandboxes(known), clock.sleep(COLLECT_SECONDS))
-        await first(every(self._collect_addresses(), self._collect_files(known)), clock.sleep(COLLECT_SECONDS))
         async with asyncio.TaskGroup() as group:
+            orphans = group.create_task(self._collect_sandboxes(known))
+            await first(asyncio.wait([orphans]), clock.sleep(COLLECT_SECONDS))
+            await first(every(self._collect_addresses(), self._collect_files(known)), clock.sleep(COLLECT_SECONDS))
             self._group = group
             early = self._early
             self._early = {}
@@ -305,7 +328,7 @@ class PodManager:
             for uid, pod in known.items():
                 if uid not in early and not is_static(pod):  # deleted meanwhile; the relist removes a static one
                     self._adopt(pod)
-                    self._forget(uid)
+                    self._forget(pod)
             for pod in sorted(early.values(), key=self._adoption_order):
                 self._adopt(pod)
             self.adopted.set()
@@ -314,7 +337,7 @@ class PodManager:
             group.create_task(self._announcer.run())
             group.create_task(self._announcer.run_queued())
             group.create_task(self._relist())
-            group.create_task(self._collect())
+            group.create_task(self._collect(orphans))
 
     def _note_late_sandbox(self, sandbox: SandboxStatus) -> None:
         """Have a deleted pod's sandbox removed. A running worker has created its own."""
@@ -375,11 +398,15 @@ class PodManager:
                         SandboxStatus(sandbox_id, ready=False, created_at=0.0, labels=container.labels)
                     )
 
-    async def _collect(self) -> None:
-        """Remove what deleted pods left. This has its own task, because a removal may hang."""
+    async def _collect(self, orphans: asyncio.Task[None]) -> None:
+        """Remove what deleted pods left. `orphans` is the first removal of sandboxes, which may take long or hang."""
+        clock = housekeeping(self._context.clock)
+        while not orphans.done():
+            await self._collect_files({})
+            await first(asyncio.wait([orphans]), clock.sleep(RELIST_SECONDS))
         while True:
             await every(self._collect_sandboxes({}), self._collect_files({}))
-            await housekeeping(self._context.clock).sleep(RELIST_SECONDS)
+            await clock.sleep(RELIST_SECONDS)
 
     async def _collect_sandboxes(self, early: Mapping[str, Obj]) -> None:
         """Remove the sandboxes of deleted pods concurrently."""
@@ -390,8 +417,7 @@ class PodManager:
         # The running one is first, because the removal of any of them removes the pod's cgroup.
         for sandbox in sorted(self._sandboxes.get(uid, ()), key=lambda sandbox: not sandbox.ready):
             try:
-                async with self._context.removals.holding({"metadata": {"uid": uid}, "spec": {}}):
-                    await self._remove_orphan(uid, sandbox)
+                await self._remove_orphan(uid, sandbox)
             except (RuntimeDriverError, NetworkDriverError) as error:
                 log.warning("orphan_sandbox_kept", sandbox=sandbox.id, pod_uid=uid, error=str(error))
                 return
@@ -402,13 +428,20 @@ class PodManager:
         context = self._context
         labels = sandbox.labels
         containers = await context.runtime.list_containers(sandbox.id)
-        # As for a force-deleted pod. A longer wait would outlast COLLECT_SECONDS, after which its successor may start.
-        running = (container.id for container in containers if container.state is ContainerState.RUNNING)
-        await every(*(context.runtime.stop_container(container_id, MIN_GRACE_SECONDS) for container_id in running))
+        if running := [container for container in containers if container.state is ContainerState.RUNNING]:
+            await self._stop_orphan(recorded_pod(context.data_dir, uid, running[0]), running)
         pod = {"metadata": {"name": labels.get(LABEL_NAME), "namespace": labels.get(LABEL_NAMESPACE), "uid": uid}}
-        await remove_sandboxes(context, [sandbox], pod)
+        async with context.removals.holding({**pod, "spec": {}}):
+            await remove_sandboxes(context, [sandbox], pod)
         context.listeners.observe(pod, containers)
         context.listeners.observe(pod, ())
+
+    async def _stop_orphan(self, pod: Obj, running: Sequence[ContainerStatus]) -> None:
+        deadline = Deadline(self._context.clock, max(pod_grace(pod), MIN_GRACE_SECONDS))
+        ip = pod["status"]["podIP"]
+        stop = asyncio.create_task(Terminator(self._context).stop_all(pod, running, deadline, ip=ip))
+        self._note_orphan(pod, stop)
+        await stop
 
     async def _collect_addresses(self) -> None:
         """Free every address without a sandbox."""

@@ -11,7 +11,10 @@ from windlass import Obj
 from windlass.apimachinery.meta import is_sidecar
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, priority_of
+from windlass_hostagent.pods.observation import LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE
+from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
 
 CONTAINER_FIELDS = ("name", "lifecycle", "ports", "restartPolicy")
 log = get_logger(__name__)
@@ -57,7 +60,17 @@ def _trimmed(container: Obj) -> Obj:
     return {name: container[name] for name in CONTAINER_FIELDS if name in container}
 
 
-def read_record(data_dir: Path, uid: str) -> TerminationRecord:
+def recorded_pod(data_dir: Path, uid: str, container: ContainerStatus) -> Obj:
+    """Return as much of a container's pod as it takes to stop it."""
+    labels = container.labels
+    metadata = {"uid": uid, "namespace": labels.get(LABEL_NAMESPACE, ""), "name": labels.get(LABEL_NAME, "")}
+    grace = float(labels.get(LABEL_GRACE, DEFAULT_GRACE_SECONDS))
+    record = _read_record(data_dir, uid)
+    spec = {"containers": [], **record.spec, "terminationGracePeriodSeconds": grace}
+    return {"metadata": metadata, "spec": spec, "status": {"podIP": record.ip}}
+
+
+def _read_record(data_dir: Path, uid: str) -> TerminationRecord:
     """Return a pod's record, which is empty if there is none."""
     path = _path(data_dir, uid)
     try:

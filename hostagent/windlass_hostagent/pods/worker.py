@@ -330,6 +330,12 @@ class PodWorker:
             self._reporter.announce()
             await self._unless_interrupted(network.wait_until_ready(self._context, self.pod))
             return 0.0
+        if plan.needs_sandbox and (writers := volumes.earlier_writers(self._context, self.pod)):
+            self._context.starts.leave(self.pod)
+            message = "A deleted pod of this namespace is still stopping, and may use the same volumes"
+            self._context.event(self.pod, "Warning", "WaitingForDeletedPod", message)
+            await self._unless_interrupted(asyncio.wait(writers))
+            return 0.0
         if self._needs_start_slot(plan) and not self._context.starts.request(self.pod):
             with self._reporter.queued():
                 return await self._wait_for_start_slot()

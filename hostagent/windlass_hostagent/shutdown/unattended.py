@@ -13,9 +13,9 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
 from windlass_hostagent.cleanup import MAY_RUN
 from windlass_hostagent.pausing.pauses import Pauses
-from windlass_hostagent.pods.observation import LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
-from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS, Terminator, halt_grace
-from windlass_hostagent.pods.termination_record import read_record
+from windlass_hostagent.pods.observation import LABEL_UID
+from windlass_hostagent.pods.steps.termination import Terminator, halt_grace
+from windlass_hostagent.pods.termination_record import recorded_pod
 from windlass_hostagent.shutdown.order import Report, stop_together, turns
 
 log = get_logger(__name__)
@@ -37,7 +37,7 @@ class UnattendedNode:
     async def stop_pods(self, longest_seconds: float, uids: Container[str] | None = None) -> None:
         """Stop some or all pods, each within its own grace period and `longest_seconds`. With 0, kill them."""
         running = await self._running(uids)
-        pods = [self._pod(uid, containers[0]) for uid, containers in running.items()]
+        pods = [recorded_pod(self.data_dir, uid, containers[0]) for uid, containers in running.items()]
 
         async def stop(pod: Obj) -> None:
             try:
@@ -66,14 +66,6 @@ class UnattendedNode:
             if container.state in MAY_RUN and (uids is None or uid in uids):
                 running[uid].append(container)
         return running
-
-    def _pod(self, uid: str, container: ContainerStatus) -> Obj:
-        labels = container.labels
-        metadata = {"uid": uid, "namespace": labels.get(LABEL_NAMESPACE, ""), "name": labels.get(LABEL_NAME, "")}
-        grace = float(labels.get(LABEL_GRACE, DEFAULT_GRACE_SECONDS))
-        record = read_record(self.data_dir, uid)
-        spec = {"containers": [], **record.spec, "terminationGracePeriodSeconds": grace}
-        return {"metadata": metadata, "spec": spec, "status": {"podIP": record.ip}}
 
     async def _stop(self, pod: Obj, containers: Sequence[ContainerStatus], longest_seconds: float) -> None:
         if not longest_seconds:

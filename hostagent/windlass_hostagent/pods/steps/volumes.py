@@ -1,6 +1,8 @@
 """Step: a pod's volumes. Mounted before its containers, removed after them; both safe to repeat."""
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import Device, Mount
@@ -18,6 +20,15 @@ def may_wait(pod: Obj) -> bool:
     """Return whether mounting a pod's volumes may wait for a storage system or for another pod."""
     volumes = pod["spec"].get("volumes") or ()
     return any(all(volume.get(source) is None for source in LOCAL_SOURCES) for volume in volumes)
+
+
+def earlier_writers(context: AgentContext, pod: Obj) -> list[asyncio.Task[Any]]:
+    """Return the stops of the orphans that may write to a new pod's data. Their workload cannot wait for them."""
+    volumes = pod["spec"].get("volumes") or ()
+    if not any(volume.get("persistentVolumeClaim") or volume.get("hostPath") for volume in volumes):
+        return []
+    namespace = pod["metadata"]["namespace"]
+    return [stop for stop, its_namespace in context.orphans.items() if its_namespace == namespace]
 
 
 async def mount(context: AgentContext, pod: Obj, ips: Sequence[str], wake: Callable[[], None]) -> Mounted:

@@ -268,8 +268,7 @@ async def test_a_forced_deletion_does_not_wait(boxes, pod):
     node, _ = await begin(boxes)
     node.api.put(PODS, pod(annotations={STOP: "1000"}))
     await node.settle()
-    made = node.api.objects.pop(("pods", "default", "web"))
-    node.manager.on_event("DELETED", made, None)
+    await node.api.delete(PODS, "web", "default", grace_period_seconds=0)
     await node.advance(2.5)
     assert await node.runtime.list_pod_sandboxes() == []
 

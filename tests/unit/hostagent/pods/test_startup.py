@@ -1,14 +1,14 @@
 """Pods that change while a new agent is still collecting what the previous one left."""
 
 import asyncio
-from unittest.mock import AsyncMock
 
 import pytest
 
 from tests.support.agent import make_pod
+from tests.support.container_journal import Journal
 from windlass import NotFoundError
 from windlass.apis.resources import PODS
-from windlass_hostagent.pods.manager import COLLECT_SECONDS
+from windlass_hostagent.pods.manager import COLLECT_SECONDS, PodManager
 from windlass_hostagent.server.lookup import Lookup
 
 
@@ -67,21 +67,70 @@ async def test_an_orphan_whose_removal_hangs_does_not_stop_other_pods(boxes, mon
     assert box.api.stored("pods", "later")["status"]["phase"] == "Running"
 
 
-async def test_an_orphan_gets_its_stop_signal_before_its_removal(boxes, monkeypatch):
-    first = boxes()
-    await first.start()
-    first.api.put(PODS, make_pod())
-    await first.settle()
-    await first.crash()
-    first.api.objects.clear()
-    (container,) = await first.runtime.list_containers()
-    stop_container = AsyncMock(wraps=first.runtime.stop_container)
-    monkeypatch.setattr(first.runtime, "stop_container", stop_container)
-    box = boxes(runtime=first.runtime, api=first.api)
+@pytest.fixture(params=["agent was stopped", "agent runs"])
+async def orphaned(request, boxes):
+    """A node whose pod `web` has just vanished, as in a restore. It takes 60 s for its hook, and 40 s to exit."""
+    box = boxes()
+    box.context.runtime_name = "toy"  # a simulated node records no hooks
     await box.start()
+    container = {"name": "app", "image": "app:1", "lifecycle": {"preStop": {"exec": {"command": ["save"]}}}}
+    annotations = {"hollow.windlass.dev/stop-seconds": "40"}
+    box.api.put(PODS, make_pod(containers=[container], annotations=annotations, terminationGracePeriodSeconds=600))
+    await box.settle()
+    box.journal = Journal(box)
+    box.journal.exec_seconds["save"] = 60
+    last = box.api.objects.pop(("pods", "default", "web"))
+    if request.param == "agent runs":
+        box.manager.on_event("DELETED", last, None)
+    else:
+        await box.crash()
+        box.manager = PodManager(box.context)
+        await box.start()
     await box.advance(COLLECT_SECONDS)
-    assert stop_container.call_args_list[0].args == (container.id, 1)
-    assert not await box.runtime.list_pod_sandboxes()
+    return box
+
+
+async def test_an_orphan_gets_its_hook_once_and_its_grace_period(orphaned):
+    await orphaned.advance(96)
+    assert [entry[:2] for entry in orphaned.journal.entries] == [
+        ("exec", "save"),
+        ("stop", "app 540"),
+        ("stopped", "app"),
+    ]
+    assert not await orphaned.runtime.list_pod_sandboxes()
+
+
+async def test_only_a_pod_that_may_share_its_data_waits_for_an_orphan(orphaned):
+    claim = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+    pods = {
+        "claim": ("default", [claim]),
+        "path": ("default", [{"name": "data", "hostPath": {"path": "/srv"}}]),
+        "stateless": ("default", []),
+        "elsewhere": ("other", [claim]),
+    }
+    for name, (namespace, volumes) in pods.items():
+        pod = make_pod(name, uid=name, containers=[{"name": name, "image": "app:1"}], volumes=volumes)
+        pod["metadata"]["namespace"] = namespace
+        orphaned.api.put(PODS, pod)
+    await orphaned.advance(94)
+    assert sorted(orphaned.journal.order("start")) == ["elsewhere", "stateless"]
+    assert orphaned.recorder.reasons().count("WaitingForDeletedPod") == 2
+    await orphaned.advance(2)
+    assert sorted(orphaned.journal.order("start")) == sorted(pods)
+
+
+async def test_a_pod_that_returns_while_it_stops_starts_again(boxes):
+    box = boxes()
+    await box.start()
+    pod = make_pod(annotations={"hollow.windlass.dev/stop-seconds": "20"})
+    box.api.put(PODS, pod)
+    await box.settle()
+    journal = Journal(box)
+    box.manager.on_event("DELETED", box.api.objects.pop(("pods", "default", "web")), None)
+    await box.advance(1)
+    box.api.put(PODS, pod)
+    await box.advance(20)
+    assert [entry[0] for entry in journal.entries] == ["stop", "stopped", "start"]
 
 
 async def test_a_request_for_a_pod_lists_no_other_pod(boxes, monkeypatch):

@@ -14,6 +14,7 @@ from windlass.objects import get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.cronjob.plan import CronPlan, plan_cron, reference
 from windlass_controllers.expectations import Expectations
+from windlass_controllers.job.notifications import NotificationDelays
 from windlass_controllers.ownership import CONTROLLER_INDEX, controller_index, keys_of_owner
 from windlass_kinds.objects.workloads import ScheduleError
 
@@ -31,6 +32,7 @@ class CronJobController(KeyedController):
         self._jobs.add_index(CONTROLLER_INDEX, controller_index)
         self._expected = Expectations(self._jobs, context.clock)
         self._written = Expectations(self._cron_jobs, context.clock)
+        self._delays = NotificationDelays(context.clock)
         self.loop.feed(self._cron_jobs, own_key)
         self.loop.feed(self._jobs, keys_of_owner("CronJob", lambda _job: ()))
 
@@ -56,6 +58,7 @@ class CronJobController(KeyedController):
         if cron_job is None:
             self._expected.forget(key)
             self._written.forget(key)
+            self._delays.update(key, ())
             return None
         owned = self._jobs.by_index(CONTROLLER_INDEX, cron_job["metadata"]["uid"])
         try:
@@ -65,10 +68,12 @@ class CronJobController(KeyedController):
             return None  # only an update can fix the schedule, and that enqueues the key
         for kind, reason, message in plan.events:
             self._recorder.event(cron_job, kind, reason, message)
-        await self._delete(key, cron_job, plan.delete)
+        delays = self._delays.update(key, owned)
+        await self._delete(key, cron_job, [job for job in plan.delete if job["metadata"]["uid"] not in delays])
         await self._create(key, cron_job, plan)
         await self._report(key, cron_job, plan)
-        return plan.wake_seconds
+        waits = plan.wake_seconds, *delays.values()
+        return min((seconds for seconds in waits if seconds is not None), default=None)
 
     async def _create(self, key: str, cron_job: Obj, plan: CronPlan) -> None:
         if plan.create is None:

@@ -203,6 +203,22 @@ def test_a_ttl_does_not_delete_a_job_before_its_message_is_stored(notified, monk
     assert cluster.list("jobs") == []
 
 
+def test_a_history_limit_does_not_delete_a_job_before_its_message_is_stored(notified, monkeypatch):
+    cluster = notified.start()
+    template = {key: value for key, value in job("", "true").items() if key in ("metadata", "spec")}
+    spec = {"schedule": "@every 5s", "successfulJobsHistoryLimit": 0, "jobTemplate": template}
+    with monkeypatch.context() as patch:
+        patch.setattr(JobEnds, "_sync", lambda _self: asyncio.Event().wait())
+        cron_job = {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "brief"}, "spec": spec}
+        cluster.apply(cron_job)
+        cluster.advance(7)
+        cluster.apply(cron_job | {"spec": spec | {"suspend": True}})
+        assert notified.after(8) == {}
+    notified.change_leader()
+    assert [title.endswith("Complete") for title in notified.after(40)] == [True]
+    assert cluster.list("jobs") == []
+
+
 def test_slow_starts_and_rollouts_give_no_message(notified):
     cluster = notified.start()
     for number in (1, 2):

@@ -196,4 +196,10 @@ def register_authorizers() -> Sequence[DriverRegistration]:
 @hookimpl
 def register_restore_rules() -> Sequence[RestoreRules]:
     """Declare what projects have on a machine. The copies of their files are Secrets, which every backup has."""
-    return [RestoreRules("windlass-compose", forget_machines="windlass_compose.restoring:forget_machines")]
+    return [
+        RestoreRules(
+            "windlass-compose",
+            keep="windlass_compose.restoring:keep",
+            forget_machines="windlass_compose.restoring:forget_machines",
+        )
+    ]

@@ -14,10 +14,26 @@ from windlass.apis.resources import (
 )
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.restore import Restore
-from windlass_compose.markers import PROJECT_LABEL, services_of
+from windlass_compose.kept_files.identity import files_id
+from windlass_compose.markers import PROJECT_LABEL, SPARED_FILES, services_of
 from windlass_compose.translation.inputs import HOST_CLAIM
 from windlass_compose.translation.storage.record import KEY
+from windlass_kinds.objects.kept_files import layers_on
 from windlass_kinds.objects.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE
+
+
+def keep(restore: Restore) -> None:
+    """Have the nodes spare the kept files of the services that the restore removes or replaces, for its undo."""
+    if restore.present is None:
+        return
+    workloads = [workload for kind in (DEPLOYMENTS, DAEMONSETS, JOBS) for workload in restore.objects.of(kind)]
+    services = (workload for workload in workloads if PROJECT_LABEL in labels_of(workload))
+    restored = {files_id(service, service["spec"]["template"]) for service in services}
+    for node in restore.objects.of(NODES):
+        annotations = node["metadata"].get("annotations", {})
+        annotations.pop(SPARED_FILES, None)
+        if spared := {layer.files_id for layer in layers_on(node)} - restored:
+            annotations[SPARED_FILES] = " ".join([restore.present.made, *sorted(spared)])
 
 
 def forget_machines(restore: Restore) -> None:

@@ -30,7 +30,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.restoring.contents import Objects
 from windlass_cluster.restoring.from_file import Request, open_restore
 from windlass_cluster.restoring.rules import load_plugins
-from windlass_cluster.store.access import StoreAccess, check_stopped
+from windlass_cluster.store.access import STOP, StoreAccess, check_stopped
 
 PASSPHRASE_VARIABLE = "WINDLASS_BACKUP_PASSPHRASE"  # noqa: S105 - the variable's name
 
@@ -164,7 +164,7 @@ def restore(file: Path, *, dry_run: bool, passphrase_file: Path | None, **option
     click.echo(f"restored {' and '.join(parts)}; start the cluster with `windlass up`{same}")
     if planned.undo_command:
         note = " with the same --store" if same else ""
-        click.echo(f"to get the replaced objects back, run `{planned.undo_command}`{note}")
+        click.echo(f"to get the replaced objects back, run `{STOP}`, then `{planned.undo_command}`{note}")
 
 
 @click.command("reset-identity")

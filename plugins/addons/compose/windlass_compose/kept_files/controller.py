@@ -5,9 +5,11 @@ from contextlib import suppress
 from windlass import ConflictError, NotFoundError, Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, NODES, PODS, REPLICASETS
 from windlass.client import KeyedLoop
+from windlass.clock import Age, Ages
 from windlass.objects import annotations_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.kept_files.plan import FilesPlan
+from windlass_compose.markers import SPARED_FILES
 from windlass_compose.rollouts.pods import project_namespace
 from windlass_compose.rollouts.stopping import stop_pod
 from windlass_kinds.objects.kept_files import DISCARDED_PREFIX, FILES_ID, discarded_on, layers_on
@@ -15,6 +17,8 @@ from windlass_kinds.objects.kept_files import DISCARDED_PREFIX, FILES_ID, discar
 CONDITION_TAINTS = "node.kubernetes.io/"
 DISCARD_SECONDS = 5.0
 """How long a layer must be unwanted. A task runs again by being deleted and created, and caches lag."""
+SPARE_SECONDS = 7 * 24 * 3600.0
+"""How long the layers that a restore has made unwanted stay for its undo."""
 
 
 class KeptFilesController:
@@ -27,6 +31,7 @@ class KeptFilesController:
         self._nodes = context.informers.informer(NODES)
         self._unwanted_since: dict[str, dict[str, float]] = {}
         """By namespace, and by the key of a layer."""
+        self._ages = Ages(context.clock)
         self._warned: dict[str, set[str]] = {}
         """By namespace, the UIDs of the pods that have an Event about files on another node."""
         self._loop = KeyedLoop("windlass-compose-files", context.clock)
@@ -46,6 +51,7 @@ class KeptFilesController:
         if not nodes:
             self._unwanted_since.pop(namespace, None)
             self._warned.pop(namespace, None)
+            self._ages.forget(namespace)
             return None
         plan = self._plan(namespace, nodes)
         for pod, files_id in list(plan.new_ids()):
@@ -78,7 +84,14 @@ class KeptFilesController:
     async def _discard(self, namespace: str, nodes: list[Obj], plan: FilesPlan) -> float | None:
         """Tell each node what to delete. Return the seconds until the next layer is due."""
         now = self._context.clock.monotonic()
-        unwanted = {node: [layer.key for layer in plan.unwanted(node)] for node in plan.layers}
+        age = self._ages.of(namespace)
+        unwanted = {}
+        waits = []
+        for node in nodes:
+            name = node["metadata"]["name"]
+            spared, seconds = _spared_on(node, age)
+            unwanted[name] = [layer.key for layer in plan.unwanted(name) if layer.files_id not in spared]
+            waits.append(seconds)
         earlier = self._unwanted_since.get(namespace, {})
         since = {key: earlier.get(key, now) for keys in unwanted.values() for key in keys}
         self._unwanted_since[namespace] = since
@@ -89,8 +102,18 @@ class KeptFilesController:
                 patch = {"metadata": {"annotations": {DISCARDED_PREFIX + namespace: " ".join(due) or None}}}
                 with suppress(NotFoundError):
                     await self._context.client.patch(NODES, name, patch)
-        waits = (began + DISCARD_SECONDS - now for began in since.values())
+        waits += (began + DISCARD_SECONDS - now for began in since.values())
         return min((seconds for seconds in waits if seconds > 0), default=None)
+
+
+def _spared_on(node: Obj, age: Age) -> tuple[list[str], float]:
+    """Return the FILES_ID of each layer that stays for the undo of a restore, and the seconds that it still does."""
+    try:
+        restored_at, *spared = annotations_of(node).get(SPARED_FILES, "").split()
+        seconds = SPARE_SECONDS - age(restored_at)
+    except ValueError:  # no annotation, or a damaged one
+        return [], 0.0
+    return spared if seconds > 0 else [], seconds
 
 
 def _takes_no_new_pods(node: Obj) -> bool:

@@ -8,11 +8,13 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from tests.support.compose import model_of, of_kind
+from tests.support.restores import planned
 from tests.support.scheduler_cluster import FakeCluster, running, settle
 from tests.unit.plugins.scheduler.conftest import build_node, build_pod
+from windlass.apis.resources import DEPLOYMENTS, NODES
 from windlass.testing.clock import FakeClock
 from windlass_compose.commands.unkept_files import warn_of_unkept_files, warn_of_unkept_services
-from windlass_compose.kept_files.controller import DISCARD_SECONDS, KeptFilesController
+from windlass_compose.kept_files.controller import DISCARD_SECONDS, SPARE_SECONDS, KeptFilesController
 from windlass_compose.kept_files.identity import files_id, instance_of
 from windlass_compose.markers import ATTEMPT, INSTANCE, PROJECT_LABEL, REVISION, SERVICE_LABEL
 from windlass_compose.plugin import register_scheduler_plugins
@@ -116,6 +118,36 @@ async def test_the_files_go_with_the_container_but_not_before(project, change):
     del project.objects["nodes"]["n1"]["metadata"]["annotations"][KEPT_FILES]
     await project.discarded()
     assert project.objects["nodes"]["n1"]["metadata"]["annotations"] == {}
+
+
+def restore(project, deployments):
+    """Restore a backup that has these Deployments, and no pods."""
+    now = [
+        (NODES, project.objects["nodes"]["n1"]),
+        *((DEPLOYMENTS, one) for one in project.objects["deployments"].values()),
+    ]
+    now[0][1]["metadata"].pop("namespace", None)
+    objects = planned([(DEPLOYMENTS, one) for one in deployments], now).objects
+    project.objects["pods"].clear()
+    for resource in (NODES, DEPLOYMENTS):
+        project.objects[resource.plural] = {one["metadata"]["name"]: one for one in objects.of(resource)}
+
+
+async def test_the_files_of_a_service_that_a_restore_removes_stay_for_a_week(project):
+    restore(project, [])
+    restore(project, [])
+    assert await project.controller.reconcile("shop") == SPARE_SECONDS
+    assert await project.discarded(SPARE_SECONDS - 1) == []
+    assert await project.discarded(1) == []
+    assert await project.discarded() == ["a-web@a"]
+
+
+async def test_after_an_undo_the_files_go_with_their_service_again(project):
+    restore(project, [])
+    restore(project, [project.deployment])
+    assert await project.discarded() == []
+    project.objects["deployments"].clear()
+    assert await project.discarded() == ["a-web@a"]
 
 
 async def test_the_layers_of_another_namespace_are_left_to_it(project):

@@ -101,7 +101,8 @@ def test_each_restore_prints_the_command_that_undoes_it(machine, cluster_uid):
     if cluster_uid:
         newer.get(NAMESPACES, "kube-system")["metadata"]["uid"] = cluster_uid
     before = machine.stored(newer.encoded())
-    undo = machine.run("restore", "--force").stdout.split("`")[-2]
+    *_, stop, _, undo, _ = machine.run("restore", "--force").stdout.split("`")
+    assert stop == "windlass down --keep-pods --keep-store"
     machine.run("restore", "--force")
     assert not any("newer" in key for key in machine.stored())
     assert not any(b"c3dvcmRmaXNo" in path.read_bytes() for path in (machine.root / "store-backups").iterdir())

@@ -13,6 +13,7 @@ from windlass.cli.kubectl.spelling import dry_run_note
 from windlass.cli.manifest_files import path_options
 from windlass.cli.results import show_results
 from windlass.cli.submission import read_submission, submission_options
+from windlass.cli.terminal import is_terminal
 from windlass.cli.toolkit.command import (
     all_namespaces_option,
     dry_run_option,
@@ -52,6 +53,7 @@ from windlass.client.rollout import wait_until_deleted
     help="When to delete the objects that these own. With orphan, they are kept.",
 )
 @dry_run_option
+@click.option("--yes", "-y", is_flag=True, help="Do not ask for confirmation on a terminal.")
 @click.option("--wait/--no-wait", default=True, show_default=True, help="Wait until the objects no longer exist.")
 @click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait.")
 def delete(  # noqa: PLR0913 - one per option
@@ -70,13 +72,14 @@ def delete(  # noqa: PLR0913 - one per option
     force: bool,
     cascade: str,
     dry_run: bool,
+    yes: bool,
     wait: bool,
     timeout: float,
 ) -> None:
     """Delete objects by name, by label, or as manifest files list them.
 
     With -f, an object that does not exist is not an error. The volumes of a Compose file are kept
-    without --delete-data.
+    without --delete-data. On a terminal, it asks before it deletes the data of a claim that you have not named.
     """
     is_selecting = everything or bool(selector or field_selector)
     if paths and (arguments or is_selecting or not scope.namespace):
@@ -96,12 +99,20 @@ def delete(  # noqa: PLR0913 - one per option
             "--only-created needs -f, and cannot be combined with --take-over, --grace-period, --now, "
             "--force or --cascade"
         )
+    asks = is_terminal(sys.stdin) and not (yes or dry_run or given["delete_data"])
     if uses_endpoint:
-        results = _delete_files(scope, paths, recursive=recursive, dry_run=dry_run, only_created=only_created)
+        results = _delete_files(
+            scope, paths, recursive=recursive, dry_run=dry_run, only_created=only_created, asks=asks
+        )
         succeeded = True
     else:
         options |= {"propagationPolicy": cascade.capitalize(), "dryRun": ["All"] if dry_run else []}
         targets = select_named(scope, arguments, selector, field_selector, everything=everything, paths=paths)
+        if asks:
+            from windlass.cli.data_loss import confirm_loss  # noqa: PLC0415 - scripts start faster without it
+
+            unnamed = (one for one in targets if paths or is_selecting or not one.kind.resource.namespaced)
+            confirm_loss(scope, [(one.kind.resource, scope.of(one).namespace, one.name) for one in unnamed])
         results, succeeded = _delete_named(scope, targets, options, ignore_not_found or is_selecting or bool(paths))
     if wait and not dry_run:
         until_deleted = partial(wait_until_deleted, timeout_seconds=timeout, report=click.echo, clock=BlockingClock())
@@ -124,12 +135,22 @@ def _grace(seconds: int, *, now: bool, force: bool) -> Obj:
 
 
 def _delete_files(
-    scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool, only_created: bool
+    scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool, only_created: bool, asks: bool
 ) -> list[ObjectResult]:
     namespace = given_namespace()
     submission = read_submission(paths, recursive=recursive, namespace=namespace, is_deletion=True)
-    sender = Sender(submission, namespace, scope.namespace, dry_run=dry_run)
-    results = scope.connection.run_without_loop(partial(sender.delete, only_created=only_created))
+
+    def send(*, dry_run: bool) -> list[ObjectResult]:
+        sender = Sender(submission, namespace, scope.namespace, dry_run=dry_run)
+        return scope.connection.run_without_loop(partial(sender.delete, only_created=only_created))
+
+    if asks:
+        from windlass.cli.data_loss import confirm_loss, may_take_claims  # noqa: PLC0415 - as in `delete`
+
+        planned = send(dry_run=True) if may_take_claims(submission.files) else ()
+        deleted = (result for result in planned if result.action == "deleted")
+        confirm_loss(scope, [(result.resource, result.namespace, result.name) for result in deleted])
+    results = send(dry_run=dry_run)
     show_results(results, dry_run=dry_run)
     if not results:
         click.echo(f"nothing to delete in namespace {submission.namespace or scope.namespace}")

@@ -231,7 +231,8 @@ async def test_a_block_volume_is_paused_and_restored_into_a_blank_device(node, d
     assert (blank["sizeBytes"], (await node.run("small", blank["snapshotID"]))["phase"]) == (0, "Succeeded")
 
     taken = "2026-01-01T00:00:00Z"
-    assert (await node.run("new", method="Snapshot", pointInTime=taken, **block))["pointInTime"] == taken
+    of_clone = await node.run("new", method="Snapshot", pointInTime=taken, **block)
+    assert (of_clone["pointInTime"], of_clone["sizeBytes"]) == (taken, 12288)
     monkeypatch.setattr(block_devices, "MAX_PAUSE_SECONDS", 0)
     node.steps.clear()
     assert ("too long to pause" in (await node.run("data", **block))["message"], node.steps) == (True, [])

@@ -90,7 +90,7 @@ async def test_the_backup_of_a_block_volume_is_restored_into_one(caches, loop):
     add_restore(caches)
     await caches.sync(loop, KEY)
     (claim,) = (body for _, plural, _, body in caches.client.writes if plural == "persistentvolumeclaims")
-    assert claim["spec"]["volumeMode"] == "Block"
+    assert (claim["spec"]["volumeMode"], "dataSourceRef" in claim["spec"]) == ("Block", False)
 
 
 @pytest.mark.parametrize(("reason", "event_type"), [("WaitingForRepository", "Normal"), ("NoRepository", "Warning")])

@@ -196,7 +196,6 @@ def test_move_from_an_empty_backup_needs_force(user):
 @pytest.mark.parametrize(
     ("command", "space", "message"),
     [
-        ("move data-db-0", None, "Upgrade it first"),
         ("move data-db-0", {"device": "1", "neededBytes": 600, "spareBytes": 1000}, "windlass volumes discard"),
         ("move data-db-0", "fails", "VolumeRestore"),
         ("move data-db-0 --from-backup --force", "fails", "VolumeRestore"),

@@ -75,8 +75,9 @@ async def orphaned(request, boxes):
     await box.start()
     container = {"name": "app", "image": "app:1", "lifecycle": {"preStop": {"exec": {"command": ["save"]}}}}
     annotations = {"hollow.windlass.dev/stop-seconds": "40"}
-    box.api.put(PODS, make_pod(containers=[container], annotations=annotations, terminationGracePeriodSeconds=600))
-    await box.settle()
+    spec = {"initContainers": [{"name": "exited", "image": "app:1"}], "terminationGracePeriodSeconds": 600}
+    box.api.put(PODS, make_pod(containers=[container], annotations=annotations, **spec))
+    await box.advance(5)
     box.journal = Journal(box)
     box.journal.exec_seconds["save"] = 60
     last = box.api.objects.pop(("pods", "default", "web"))

@@ -70,6 +70,7 @@ class Project:
         pod = self.objects["pods"][name] = stored("Pod", name, owner, dict(self.template), spec={"nodeName": node})
         if has_layer:
             found = self.objects["nodes"].setdefault(node, stored("Node", node, spec={}))
+            found["metadata"].pop("namespace", None)
             layer = ReportedLayer(f"{name}-web", f"shop/{self.template[REVISION]}", self.id(), name, "")
             found["metadata"]["annotations"][KEPT_FILES] = encode_layers([*layers_on(found), layer])
         await self.controller.reconcile("shop")
@@ -126,7 +127,6 @@ def restore(project, deployments):
         (NODES, project.objects["nodes"]["n1"]),
         *((DEPLOYMENTS, one) for one in project.objects["deployments"].values()),
     ]
-    now[0][1]["metadata"].pop("namespace", None)
     objects = planned([(DEPLOYMENTS, one) for one in deployments], now).objects
     project.objects["pods"].clear()
     for resource in (NODES, DEPLOYMENTS):
@@ -140,6 +140,11 @@ async def test_the_files_of_a_service_that_a_restore_removes_stay_for_a_week(pro
     assert await project.discarded(SPARE_SECONDS - 1) == []
     assert await project.discarded(1) == []
     assert await project.discarded() == ["a-web@a"]
+
+
+async def test_a_restore_of_a_lost_store_has_no_undo_to_spare_files_for(project):
+    (node,) = planned([(NODES, project.objects["nodes"]["n1"])], None).objects.of(NODES)
+    assert node["metadata"]["annotations"].keys() == {KEPT_FILES}
 
 
 async def test_after_an_undo_the_files_go_with_their_service_again(project):

@@ -17,7 +17,7 @@ from windlass.client.informer import InformerFactory
 from windlass.client.recorder import EventRecorder
 from windlass.clock import Clock
 from windlass.errors import WindlassError
-from windlass.manager.supervision import Supervisor
+from windlass.manager.supervision import supervise
 from windlass.plugin.interfaces.controller import ControllerContext, ControllerRegistration
 from windlass.plugin.interfaces.metrics import MetricsSource
 
@@ -64,7 +64,6 @@ class Manager:
         self._schedulers = schedulers
         self._informers: InformerFactory | None = None
         self._reconfigured = asyncio.Event()
-        self.supervisor = Supervisor(clock)
         self.elector = LeaderElector(client, LEASE_NAMESPACE, LEASE_NAME, config.identity, clock, timing=config.timing)
 
     async def run(self) -> None:
@@ -94,11 +93,10 @@ class Manager:
             )
             for loop, source in sources
         }
-        self.supervisor = Supervisor(self._clock)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(informers.run(), name="informers")
-                group.create_task(self.supervisor.run(loops), name="loops")
+                group.create_task(supervise(loops, self._clock), name="loops")
         finally:
             self._informers = None
 
@@ -142,11 +140,3 @@ class Manager:
             return ""
         waiting = [name for name, numbers in self._informers.statistics().items() if not numbers["lists"]]
         return f"informers not synced yet: {', '.join(waiting)}" if waiting else ""
-
-    def statistics(self) -> dict[str, Any]:
-        """Return whether this manager leads, and the statistics of its loops and informers."""
-        return {
-            "leader": self.elector.is_leader,
-            "loops": self.supervisor.statistics(),
-            "informers": self._informers.statistics() if self._informers is not None else {},
-        }

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 
 from prometheus_client import Counter
 
@@ -18,52 +17,23 @@ RESTARTS = Counter("windlass_restarts", "Restarts of the manager's background ta
 log = get_logger(__name__)
 
 
-@dataclass(slots=True)
-class LoopState:
-    """The state of one loop."""
-
-    restarts: int = 0
-    running: bool = False
-    last_error: str = ""
+async def supervise(loops: Mapping[str, Callable[[], Awaitable[None]]], clock: Clock) -> None:
+    """Run all loops until cancelled. One that fails is logged, counted and restarted; the others continue."""
+    async with asyncio.TaskGroup() as group:
+        for name, start in loops.items():
+            group.create_task(_keep_running(name, start, clock), name=name)
 
 
-class Supervisor:
-    """Runs loops concurrently. A loop that fails is logged, counted and restarted; the others continue."""
-
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
-        self.loops: dict[str, LoopState] = {}
-
-    async def run(self, loops: Mapping[str, Callable[[], Awaitable[None]]]) -> None:
-        """Run all until cancelled; each value builds and runs its loop."""
-        async with asyncio.TaskGroup() as group:
-            for name, start in loops.items():
-                group.create_task(self._keep_running(name, start), name=name)
-
-    async def _keep_running(self, name: str, start: Callable[[], Awaitable[None]]) -> None:
-        state = self.loops[name] = LoopState()
-        failures = 0
-        while True:
-            began = self._clock.monotonic()
-            state.running = True
-            try:
-                await in_own_task(start)
-                state.last_error = "exited unexpectedly"
-                log.error("loop_ended", loop=name)
-            except Exception as error:  # isolation: whatever breaks one controller must not stop the others
-                state.last_error = repr(error)
-                log.exception("loop_failed", loop=name)
-            finally:
-                state.running = False
-            settled = self._clock.monotonic() - began > SETTLED_SECONDS
-            failures = 0 if settled else failures + 1
-            state.restarts += 1
-            RESTARTS.labels(name).inc()
-            await self._clock.sleep(doubled(BASE_SECONDS, times=failures, max_seconds=MAX_SECONDS))
-
-    def statistics(self) -> dict[str, dict[str, object]]:
-        """Return every loop's state by name."""
-        return {
-            name: {"restarts": state.restarts, "running": state.running, "lastError": state.last_error}
-            for name, state in self.loops.items()
-        }
+async def _keep_running(name: str, start: Callable[[], Awaitable[None]], clock: Clock) -> None:
+    failures = 0
+    while True:
+        began = clock.monotonic()
+        try:
+            await in_own_task(start)
+            log.error("loop_ended", loop=name)
+        except Exception:  # isolation: whatever breaks one controller must not stop the others
+            log.exception("loop_failed", loop=name)
+        settled = clock.monotonic() - began > SETTLED_SECONDS
+        failures = 0 if settled else failures + 1
+        RESTARTS.labels(name).inc()
+        await clock.sleep(doubled(BASE_SECONDS, times=failures, max_seconds=MAX_SECONDS))

@@ -3,9 +3,11 @@ import itertools
 
 import aiohttp
 import pytest
+from prometheus_client import REGISTRY
+from structlog.testing import capture_logs
 
 from windlass.manager.probes import serve_probes
-from windlass.manager.supervision import Supervisor
+from windlass.manager.supervision import supervise
 from windlass.serving.listener import bind
 from windlass.testing.clock import FakeClock
 
@@ -26,16 +28,14 @@ async def test_a_failed_loop_is_restarted_with_back_off_and_the_others_continue(
         steady.append(1)
         await asyncio.Event().wait()
 
-    supervisor = Supervisor(clock)
-    task = asyncio.ensure_future(supervisor.run({"broken": broken, "fine": fine}))
-    await clock.advance(10)
+    task = asyncio.ensure_future(supervise({"always-broken": broken, "fine": fine}, clock))
+    with capture_logs() as logs:
+        await clock.advance(10)
     waits = [later - earlier for earlier, later in itertools.pairwise(starts)]
     assert waits == [1, 2, 4]
     assert steady == [1]
-    state = supervisor.statistics()
-    assert state["broken"]["restarts"] == len(starts)
-    assert "broken" in state["broken"]["lastError"]
-    assert state["fine"] == {"restarts": 0, "running": True, "lastError": ""}
+    assert REGISTRY.get_sample_value("windlass_restarts_total", {"loop": "always-broken"}) == len(starts)
+    assert [(entry["event"], entry["loop"]) for entry in logs] == [("loop_failed", "always-broken")] * len(starts)
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
 
@@ -44,10 +44,10 @@ async def test_a_loop_that_returns_is_reported(clock):
     async def ends():
         return None
 
-    supervisor = Supervisor(clock)
-    task = asyncio.ensure_future(supervisor.run({"ends": ends}))
-    await clock.settle()
-    assert supervisor.statistics()["ends"]["lastError"] == "exited unexpectedly"
+    task = asyncio.ensure_future(supervise({"ends": ends}, clock))
+    with capture_logs() as logs:
+        await clock.settle()
+    assert [(entry["event"], entry["loop"]) for entry in logs] == [("loop_ended", "ends")]
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
 

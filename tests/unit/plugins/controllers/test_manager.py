@@ -6,6 +6,7 @@ from windlass.apis.resources import DEPLOYMENTS, LEASES
 from windlass.clock import SystemClock
 from windlass.errors import ConflictError
 from windlass.manager.manager import Manager, ManagerConfig
+from windlass.manager.supervision import RESTARTS
 from windlass_controllers.plugin import register_controllers
 
 
@@ -21,6 +22,7 @@ def manager(cluster, identity):
 async def test_one_manager_leads_and_the_next_takes_over_in_a_new_term(cluster):
     """What a former leader still writes is refused by the API server."""
     first, second = manager(cluster, "a"), manager(cluster, "b")
+    restarts = RESTARTS.collect()
     running = cluster.start(first.run())
 
     async def leads(who=first):
@@ -60,7 +62,7 @@ async def test_one_manager_leads_and_the_next_takes_over_in_a_new_term(cluster):
         return not (await first.why_not_ready() or first.why_not_synced())
 
     await cluster.eventually(is_ready)
-    assert all(state["running"] and not state["restarts"] for state in first.statistics()["loops"].values())
+    assert RESTARTS.collect() == restarts
     lease = await cluster.client.get(LEASES, "windlass-manager", "kube-system")
     from windlass.client.client import Fence
 

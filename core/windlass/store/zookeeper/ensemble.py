@@ -40,7 +40,6 @@ class _Parts:
         self.trim_is_due = asyncio.Event()
         self.has_rolled = False
         self.followers: set[Follower] = set()
-        self.malformed_entries = 0
         self.committer = Committer(
             self.connection,
             self.log,
@@ -174,7 +173,6 @@ class ZooKeeperStore:
                     yield item
         finally:
             parts.followers.discard(follower)
-            parts.malformed_entries += follower.malformed
 
     async def barrier(self) -> int:
         """See `Store.barrier`."""
@@ -221,12 +219,6 @@ class ZooKeeperStore:
         parts = self._open()
         while parts.lister.unreadable:
             await parts.connection.call(Delete(parts.lister.unreadable.popitem()[1], -1))
-
-    def statistics(self) -> dict[str, int]:
-        """Return counts for metrics."""
-        parts = self._open()
-        entries = parts.malformed_entries + sum(follower.malformed for follower in parts.followers)
-        return {"malformedObjects": parts.lister.malformed, "malformedEntries": entries, "segment": parts.log.current}
 
     def _open(self) -> _Parts:
         if self._parts is None:

@@ -57,7 +57,6 @@ class Follower:
         self._offered: dict[Place, tuple[EntryNode, int]] = {}
         self._offered_bytes = 0
         self._newest_offered = 0
-        self.malformed = 0
 
     def stop(self) -> None:
         """End the watch."""
@@ -199,7 +198,6 @@ class Follower:
             change = Change(entry.type, entry.key, value, revision, entry.create_revision or revision)
             self._on_entry(entry, revision, segment)
         except (MalformedZnodeError, UndecryptableError) as error:
-            self.malformed += 1
             log.warning("zookeeper_malformed_entry", segment=segment, sequence=sequence, error=str(error))
         except NoNodeError as error:
             raise CompactedError("a large value has already been trimmed") from error

@@ -31,7 +31,6 @@ class Lister:
         self._log = change_log
         self._paths = paths
         self._continuations: OrderedDict[tuple[str, str], tuple[int, list[str]]] = OrderedDict()
-        self.malformed = 0
         self.unreadable: dict[str, str] = {}
         """The znode of each key whose latest read failed."""
 
@@ -108,6 +107,5 @@ class Lister:
         return [stored for stored in found if stored is not None]
 
     def _skip(self, key: str, path: str, error: Exception) -> None:
-        self.malformed += 1
         self.unreadable[key] = path
         log.warning("zookeeper_malformed_object", key=key, znode=path, error=str(error) or type(error).__name__)

@@ -7,6 +7,7 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_digest_acl
+from structlog.testing import capture_logs
 
 from windlass.errors import StoreUnavailableError
 from windlass.plugin.interfaces.prerequisites import Level
@@ -96,30 +97,31 @@ async def test_wrong_credentials_are_named(opened):
 
 @pytest.mark.parametrize("garbage", [b"", b"\x00\xff\n", b"{", b"[]\n{}", b'{"c":"x"}\n{}', b"{}" * 1000])
 async def test_garbage_in_an_object_hides_nothing_else(opened, client, garbage):
-    """The bad one is counted and left out, its neighbours are listed."""
+    """The bad one is reported and left out, its neighbours are listed."""
     store = await opened()
     good = await store.create("a/b/c/good", b"{}")
     client().create(Paths(opened.root).object("a/b/c/bad"), garbage)
     client().create(f"{Paths(opened.root).shard(shard_of('x'))}/a/bad%zz".replace("/a/", "/a_"), garbage)
     assert [item.revision for item in (await store.list("a/")).items] == [good]
-    assert store.statistics()["malformedObjects"] >= 1
+    assert "a/b/c/bad" in store.unreadable_keys
     assert await store.get("a/b/c/bad") is None
 
 
 async def test_garbage_in_the_log_is_stepped_over(opened, client):
-    """A bad entry is counted; the watch goes on."""
+    """A bad entry is logged; the watch goes on."""
     store = await opened()
     await store.create("a/b/c/x", b"{}")
     client().create(f"{Paths(opened.root).segment(0)}/", b"garbage", sequence=True)
     last = await store.create("a/b/c/y", b"{}")
     keys = []
-    async for item in store.watch(0):
-        if isinstance(item, Change):
-            keys.append((item.type, item.key))
-        if item.revision >= last:
-            break
+    with capture_logs() as logs:
+        async for item in store.watch(0):
+            if isinstance(item, Change):
+                keys.append((item.type, item.key))
+            if item.revision >= last:
+                break
     assert keys == [(ChangeType.PUT, "a/b/c/x"), (ChangeType.PUT, "a/b/c/y")]
-    assert store.statistics()["malformedEntries"] == 1
+    assert [entry["event"] for entry in logs].count("zookeeper_malformed_entry") == 1
 
 
 async def test_trimming_leaves_nothing_behind(opened, client):

@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from windlass.apimachinery.meta import is_controlled_by
 from windlass.apimachinery.quantity import int_value
 from windlass.apimachinery.types import ObjView
+from windlass_kinds.core.v1.volumes.access_modes import SOURCES
 from windlass_kinds.rules.node_selection import matches_term
 
 PROVISIONER_FINALIZER = "volume.windlass.dev/provisioner"
@@ -79,31 +80,3 @@ def storage_of(resources: ObjView | None) -> int:
     """Return the bytes of `storage` in a resource list, or 0 if it has none."""
     written = (resources or {}).get("storage")
     return int_value(str(written)) if written else 0
-
-
-SOURCES = frozenset(
-    {
-        "awsElasticBlockStore",
-        "azureDisk",
-        "azureFile",
-        "cephfs",
-        "cinder",
-        "fc",
-        "flexVolume",
-        "flocker",
-        "gcePersistentDisk",
-        "glusterfs",
-        "hostPath",
-        "iscsi",
-        "local",
-        "nfs",
-        "photonPersistentDisk",
-        "portworxVolume",
-        "quobyte",
-        "rbd",
-        "scaleIO",
-        "storageos",
-        "vsphereVolume",
-    }
-)
-"""The keys of the volume sources in a PersistentVolume's spec, except `csi`."""

@@ -1,4 +1,4 @@
-"""Access modes, and the printing and validation that volumes and claims share. Pure."""
+"""Access modes, volume sources, and the printing and validation that volumes and claims share. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -15,6 +15,31 @@ SHORT_MODES = {ONCE: "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany": "RWX", ONCE_
 BETA_CLASS = "volume.beta.kubernetes.io/storage-class"
 ATTRIBUTES = "volumeAttributesClassName"
 UNSET = "<unset>"
+SOURCES = (
+    "awsElasticBlockStore",
+    "azureDisk",
+    "azureFile",
+    "cephfs",
+    "cinder",
+    "csi",
+    "fc",
+    "flexVolume",
+    "flocker",
+    "gcePersistentDisk",
+    "glusterfs",
+    "hostPath",
+    "iscsi",
+    "local",
+    "nfs",
+    "photonPersistentDisk",
+    "portworxVolume",
+    "quobyte",
+    "rbd",
+    "scaleIO",
+    "storageos",
+    "vsphereVolume",
+)
+"""The keys of the volume sources in a PersistentVolume's spec."""
 
 
 def short_modes(modes: Iterable[str] | None) -> str:

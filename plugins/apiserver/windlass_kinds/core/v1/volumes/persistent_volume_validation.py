@@ -9,15 +9,14 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.placement.validation import validate_node_selector
 from windlass_kinds.core.v1.volumes.access_modes import (
     ATTRIBUTES,
+    SOURCES,
     validate_class_name,
     validate_modes,
     validate_positive,
 )
 from windlass_kinds.core.v1.volumes.source_validation import validate_external_source
 from windlass_kinds.core.v1.volumes.validation import validate_source
-from windlass_kinds.rules import claimed_volumes
 
-SOURCES = tuple(sorted({*claimed_volumes.SOURCES, "csi"}))
 SECRETS = ("controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 MAX_DRIVER_LENGTH = 63
 STABLE_LABELS = {

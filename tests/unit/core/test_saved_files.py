@@ -10,7 +10,6 @@ from windlass.auth.token_file import read_token_file
 from windlass.client.kubeconfig import Kubeconfig
 from windlass.config import load_config
 from windlass.errors import ConfigError, WindlassError
-from windlass.store.backup.encryption import read_passphrase
 from windlass_cli.toolkit.inputs import read_data
 from windlass_hostagent.static.manifest import read_manifest
 from windlass_images.building import sources
@@ -60,7 +59,6 @@ READERS = {
     "json-static-pod": (JSON_POD, static_pod_args, ["café"]),
     "configuration": ('[plugins]\nblocked = ["café"]\n', lambda path: load_config(path).plugins.blocked, ("café",)),
     "tokens": ("s3cret,café,1\n", lambda path: read_token_file(path)["s3cret"].name, "café"),
-    "passphrase": ("café\nnote\n", read_passphrase, "café"),
     "env-file": ("A=café\nB=\n", lambda path: read_data([], [], [str(path)]), {"A": "café".encode(), "B": b""}),
     "requirements": ("café\n", sources.read_text, "café\n"),
     "kubeconfig": (KUBECONFIG, lambda path: Kubeconfig([path]).namespace, "café"),
@@ -86,7 +84,7 @@ def test_encodings_and_line_endings_do_not_change_the_result(tmp_path, reader):
         assert read(tmp_path / name) == expected, name
 
 
-@pytest.mark.parametrize("reader", [name for name in READERS if name != "passphrase"])  # it may be random bytes
+@pytest.mark.parametrize("reader", READERS)
 def test_a_legacy_encoding_is_rejected_with_its_line(tmp_path, reader):
     text, read, _ = READERS[reader]
     (tmp_path / "file").write_bytes(text.encode("cp1252"))

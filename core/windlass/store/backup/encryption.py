@@ -11,7 +11,6 @@ The two parameter sets of scrypt are among those that OWASP's Password Storage C
 import base64
 import io
 import os
-import re
 from collections.abc import Iterator, Mapping
 from enum import Enum
 from pathlib import Path
@@ -24,7 +23,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
-from windlass.config.text import MAX_BYTES, EncodingError, decode_text, read_start
+from windlass.config.text import MAX_BYTES
 from windlass.errors import BackupError
 from windlass.store.backup.format import Output
 from windlass.store.backup.memory import spare_memory_bytes
@@ -115,44 +114,15 @@ def is_intact(path: Path, passphrase: str) -> bool:
 
 
 def read_passphrase(path: Path) -> str:
-    """Return the first line of a file of text or random bytes. Raises BackupError if it is unreadable or empty."""
-    return _first_line(_read_passphrase_file(path), path)
+    """Return the first line of a file. Raises BackupError if it is unreadable or empty.
 
-
-def read_passphrase_for(encrypted: bytes, path: Path) -> str:
-    """Like `read_passphrase`, to open a stored backup. Blocks.
-
-    Up to 0.6.0, the passphrase was the bytes of the first line, also in a file that is UTF-16.
+    The key is derived from the line's bytes, which may be random. So `decode_text` would change the key of some files.
     """
-    content = _read_passphrase_file(path)
-    stored = _undecoded_line(content)
     try:
-        passphrase = _first_line(content, path)
-        if passphrase != stored:
-            decrypt(encrypted, passphrase)
-    except BackupError:
-        if not stored:
-            raise
-        return stored
-    return passphrase
-
-
-def _read_passphrase_file(path: Path) -> bytes:
-    try:
-        return read_start(path, MAX_BYTES)
+        with path.open(encoding="utf-8-sig", errors="surrogateescape") as file:
+            passphrase = file.readline(MAX_BYTES).removesuffix("\n")
     except OSError as error:
         raise BackupError(f"cannot read the passphrase file {path}: {error.strerror}") from error
-
-
-def _undecoded_line(content: bytes) -> str:
-    return re.split("[\r\n]", content.decode("utf-8-sig", "surrogateescape"))[0]
-
-
-def _first_line(content: bytes, path: Path) -> str:
-    try:
-        passphrase = decode_text(content).partition("\n")[0]
-    except EncodingError:
-        passphrase = _undecoded_line(content)
     if not passphrase:
         raise BackupError(f"the first line of the passphrase file {path} is empty")
     return passphrase
@@ -171,7 +141,10 @@ def _decrypted_parts(file: IO[bytes], passphrase: str) -> Iterator[bytes]:
             yield decryptor.update(pending[:-TAG_BYTES])
         yield decryptor.finalize_with_tag(tail)
     except InvalidTag:
-        raise BackupError("cannot decrypt the backup: the passphrase is wrong, or the file is damaged") from None
+        raise BackupError(
+            "cannot decrypt the backup: the passphrase is wrong, or the file is damaged. "
+            "The same words in another encoding, such as UTF-16, are another passphrase"
+        ) from None
     except (KeyError, TypeError, ValueError) as error:
         raise BackupError(f"the encrypted backup is damaged: {error!r}") from error
 

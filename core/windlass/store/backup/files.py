@@ -83,13 +83,11 @@ async def write_encrypted(write: Write, encrypting: Callable[[Output], Encryptin
 
 
 @contextmanager
-def open_backup(path: Path, passphrase: Path | Callable[[], str]) -> Iterator[tuple[IO[bytes], dict[str, bytes]]]:
+def open_backup(path: Path, passphrase: Callable[[], str]) -> Iterator[tuple[IO[bytes], dict[str, bytes]]]:
     """Yield the plain backup and the included keys. `passphrase` is used only if it is needed. Raises BackupError."""
     with path.open("rb") as file:
         if file.peek(len(encryption.MAGIC)).startswith(encryption.MAGIC):
-            content = file.read()
-            words = passphrase() if callable(passphrase) else encryption.read_passphrase_for(content, passphrase)
-            backup, keys = encryption.decrypt(content, words)
+            backup, keys = encryption.decrypt(file.read(), passphrase())
             yield io.BytesIO(backup), keys
         else:
             yield file, {}

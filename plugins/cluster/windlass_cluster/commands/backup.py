@@ -141,7 +141,7 @@ def restore(file: Path, *, dry_run: bool, passphrase_file: Path | None, **option
         request = replace(request, force=True)
     else:
         check_stopped(request.data_dir)
-    with open_backup(file, passphrase_file or partial(_passphrase, None)) as (opened, keys):
+    with open_backup(file, partial(_passphrase, passphrase_file)) as (opened, keys):
         summary = transfer.verify(opened)
         opened.seek(0)
         objects = Objects(opened)

@@ -136,9 +136,8 @@ def test_spare_memory_is_that_of_the_tightest_limit(tmp_path, groups, limits, sp
 @pytest.mark.parametrize(
     ("saved", "used"),
     [
-        ("Grüße\r\n".encode("utf-16"), "Grüße".encode()),
+        ("Grüße\nnote\n".encode(), "Grüße".encode()),
         ("Grüße\r\n".encode("utf-8-sig"), "Grüße".encode()),
-        # Releases up to 0.6.0 used the bytes before the first line break.
         ("Grüße\r\n".encode("utf-16"), "Grüße".encode("utf-16")),
         ("Grüße\n".encode("cp1252"), "Grüße".encode("cp1252")),
         (b"\x9c\0\xff\rrandom", b"\x9c\0\xff"),
@@ -147,10 +146,15 @@ def test_spare_memory_is_that_of_the_tightest_limit(tmp_path, groups, limits, sp
 def test_a_backup_opens_with_the_passphrase_file_that_it_was_made_with(tmp_path, saved, used):
     (tmp_path / "passphrase").write_bytes(saved)
     (tmp_path / "backup").write_bytes(encrypt(b"plain", {}, used.decode(errors="surrogateescape")))
-    with files.open_backup(tmp_path / "backup", tmp_path / "passphrase") as (plain, _):
+    with files.open_backup(tmp_path / "backup", lambda: encryption.read_passphrase(tmp_path / "passphrase")) as (
+        plain,
+        _,
+    ):
         assert plain.read() == b"plain"
 
 
-def test_a_passphrase_file_of_random_bytes_serves_new_backups(tmp_path):
-    (tmp_path / "passphrase").write_bytes(b"\x9c\0\xff\xfe\nrandom")
-    assert encryption.read_passphrase(tmp_path / "passphrase").encode(errors="surrogateescape") == b"\x9c\0\xff\xfe"
+@pytest.mark.usefixtures("derivations")
+def test_the_error_names_the_encoding_as_a_cause(tmp_path):
+    (tmp_path / "passphrase").write_text("words", "utf-16")
+    with pytest.raises(BackupError, match="another encoding, such as UTF-16"):
+        decrypt(encrypt(b"plain", {}, "words"), encryption.read_passphrase(tmp_path / "passphrase"))

@@ -12,10 +12,11 @@ import base64
 import re
 import ssl
 from contextlib import suppress
+from ipaddress import ip_address
 from os import PathLike
 from pathlib import Path
 
-__all__ = ["client_context", "unverified_context"]
+__all__ = ["client_context", "is_loopback", "unverified_context"]
 
 CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]*)-----END CERTIFICATE-----")
 CIPHERS = "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!AESCCM"
@@ -50,6 +51,14 @@ def unverified_context() -> ssl.SSLContext:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether a name or an address, without port or brackets, is loopback. Traffic to it needs no TLS."""
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def _new_context() -> ssl.SSLContext:

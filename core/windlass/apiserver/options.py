@@ -1,12 +1,12 @@
 """The API server's command-line options. The arbiter imports this module, so it must stay light."""
 
-import ipaddress
 import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from windlass.api.config import ApiConfig
 from windlass.errors import ConfigError
+from windlass.tls import is_loopback
 
 GRACE_SECONDS = 2
 """How long requests in flight may take to finish when the server shuts down."""
@@ -56,7 +56,10 @@ class ServerOptions:
         """
         return min(
             self.listeners(),
-            key=lambda listener: (listener[0].strip("[]") != self.advertise_address, _is_loopback(listener[0])),
+            key=lambda listener: (
+                listener[0].strip("[]") != self.advertise_address,
+                is_loopback(listener[0].strip("[]")),
+            ),
         )
 
 
@@ -71,10 +74,3 @@ def _split(address: str) -> tuple[str, int]:
     if not (colon and port.isdecimal() and int(port) <= MAX_PORT):
         raise ConfigError(f"--bind {address}: expected HOST:PORT, for example 127.0.0.1:6443 or [::1]:6443")
     return host, int(port)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host.strip("[]")).is_loopback
-    except ValueError:
-        return host == "localhost"

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import urlsplit
 
 from windlass.apimachinery.parsing.yamlparse import Budget, parse_documents
 from windlass.apimachinery.types import Obj
@@ -21,7 +22,7 @@ from windlass.client.access.waiting import Waiter
 from windlass.config.text import read_text
 from windlass.errors import ApiError, ConfigError
 from windlass.serving.api_servers import SERVER_NAME, SERVERS_EXTENSION
-from windlass.tls import client_context, unverified_context
+from windlass.tls import client_context, is_loopback, unverified_context
 
 if TYPE_CHECKING:
     from windlass.client.access.exec_plugin import ExecPlugin
@@ -166,7 +167,7 @@ class Kubeconfig:
         name = self._context.get("user")
         has_tls = self.server.startswith("https://")
         user = self._entry("users", name, is_required=bool(name) and has_tls)
-        if has_tls or fields.is_on_loopback(self.server):
+        if has_tls or is_loopback(urlsplit(self.server).hostname or ""):
             return user
         return user._replace(settings={key: user.settings.get(key) for key in fields.IMPERSONATION_FIELDS})
 

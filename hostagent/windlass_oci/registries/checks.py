@@ -6,8 +6,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass.tls import client_context
-from windlass_oci.registries.settings import DOCKER_HUB, RegistrySettings, is_loopback
+from windlass.tls import client_context, is_loopback
+from windlass_oci.registries.settings import DOCKER_HUB, RegistrySettings
 
 CHECK = "registries"
 DOCKER_CERTS = Path("/etc/docker/certs.d")

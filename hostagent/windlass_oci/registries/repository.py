@@ -20,6 +20,7 @@ from windlass import Clock
 from windlass.aio import shielded
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import RegistryAuth
+from windlass.tls import is_loopback
 from windlass_oci.archive import MAX_INDEX_DEPTH
 from windlass_oci.formats.documents import MAX_JSON
 from windlass_oci.registries.errors import (
@@ -39,7 +40,7 @@ from windlass_oci.registries.manifests import (
 )
 from windlass_oci.registries.reference import DIGEST, Reference
 from windlass_oci.registries.session import Session
-from windlass_oci.registries.settings import Endpoint, is_loopback
+from windlass_oci.registries.settings import Endpoint
 from windlass_oci.registries.transport import Network, Transport, read_at_most
 
 T = TypeVar("T")

@@ -11,6 +11,8 @@ from ipaddress import ip_address, ip_network
 from typing import Any, Self
 from urllib.parse import urlsplit
 
+from windlass.tls import is_loopback
+
 DOCKER_HUB = "docker.io"
 DOCKER_HUB_API = "registry-1.docker.io"
 DOCKER_HUB_NAMES = (DOCKER_HUB, "index.docker.io", DOCKER_HUB_API)
@@ -19,14 +21,6 @@ DOCKER_HUB_NAMES = (DOCKER_HUB, "index.docker.io", DOCKER_HUB_API)
 def canonical(registry: str) -> str:
     """Return the name under which a registry's settings and credentials are kept. Docker Hub has several."""
     return DOCKER_HUB if registry.lower() in DOCKER_HUB_NAMES else registry.lower()
-
-
-def is_loopback(host: str) -> bool:
-    """Return whether a host, without port or brackets, is this machine."""
-    try:
-        return host == "localhost" or ip_address(host).is_loopback
-    except ValueError:
-        return False
 
 
 @dataclass(frozen=True, slots=True)

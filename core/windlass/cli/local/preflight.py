@@ -30,14 +30,6 @@ def check_data_dir(path: Path) -> None:
         raise ConfigError(f"the data directory {str(path)!r} cannot have {found!r} in its path; use another --data-dir")
 
 
-def is_loopback(host: str) -> bool:
-    """Return whether a host name or address is this machine's loopback interface."""
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
-
-
 def is_local_address(address: str) -> bool:
     """Return whether a server on this machine can listen on the address."""
     family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET

@@ -64,11 +64,6 @@ def server_url(cluster: Obj) -> str:
     return f"{url.scheme}://{url.netloc.rpartition('@')[2]}{path}"
 
 
-def is_on_loopback(url: str) -> bool:
-    """Return whether a URL names this machine by a loopback address."""
-    return urlsplit(url).hostname in ("127.0.0.1", "::1", "localhost")
-
-
 def basic_login(cluster: Obj, user: Obj) -> str:
     """Return the login in the server's URL, or else `username` and `password`, in base64, or ''. Raises ValueError."""
     url = _split_server(cluster)

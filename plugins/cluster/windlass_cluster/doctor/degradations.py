@@ -6,10 +6,11 @@ from typing import TYPE_CHECKING
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
-from windlass.cli.local.preflight import is_local_address, is_loopback
+from windlass.cli.local.preflight import is_local_address
 from windlass.files import write_atomically
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.prerequisites import Level
+from windlass.tls import is_loopback
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import host

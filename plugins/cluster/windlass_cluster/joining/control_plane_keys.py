@@ -5,7 +5,6 @@ random key that appears only in the join command, so neither the token nor acces
 """
 
 import base64
-import ipaddress
 import json
 import os
 import secrets
@@ -21,6 +20,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.errors import BackupError, ConfigError
 from windlass.store.backup import encryption
 from windlass.store.zookeeper.url import CREDENTIALS_FILE, ENVIRONMENT
+from windlass.tls import is_loopback
 from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, companion_secret
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
@@ -45,9 +45,8 @@ def check_shareable(cluster: Cluster) -> None:
         raise ConfigError("several control planes need a shared store; start the cluster with `--store zookeeper`")
     servers = rest.partition("/")[0].rpartition("@")[2]  # of [CREDENTIALS@]SERVERS[/CHROOT]
     for server in servers.split(","):
-        with suppress(ValueError):  # a host name instead of an address
-            host = urlsplit(f"//{server}").hostname or ""
-            if host == "localhost" or ipaddress.ip_address(host).is_loopback:
+        with suppress(ValueError):  # the store reports a malformed address
+            if is_loopback(urlsplit(f"//{server}").hostname or ""):
                 raise ConfigError(
                     f"other machines cannot reach the store at {server}; run `windlass up` with its LAN address"
                 )

@@ -9,7 +9,6 @@ from contextlib import closing, suppress
 from functools import cache, partial
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
-from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -20,6 +19,7 @@ from windlass import PrerequisitesContext
 from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
+from windlass.tls import is_loopback
 from windlass_oci.registries.checks import check_docker
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.docker.cdi import check_cdi, files_with_hooks
@@ -121,8 +121,7 @@ def _connection_error(endpoint: str) -> OSError | None:
 
 def _is_local(endpoint: str) -> bool:
     try:
-        host = urlsplit(endpoint).hostname or ""
-        return endpoint.startswith("unix://") or host == "localhost" or ip_address(host).is_loopback
+        return endpoint.startswith("unix://") or is_loopback(urlsplit(endpoint).hostname or "")
     except ValueError:
         return False
 

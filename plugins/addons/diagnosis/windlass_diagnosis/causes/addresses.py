@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from windlass.tls import is_loopback
 from windlass_diagnosis.causes.settings import MAX_TEXT_LENGTH, Settings, variable_title
 
 MAX_ADDRESSES = 20
@@ -66,7 +67,7 @@ class Address(NamedTuple):
     @property
     def is_loopback(self) -> bool:
         """Whether it means the pod itself."""
-        return self.host == "localhost" or (self.is_ip and ip_address(self.host).is_loopback)
+        return is_loopback(self.host)
 
     @property
     def is_ip(self) -> bool:

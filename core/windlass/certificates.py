@@ -33,7 +33,7 @@ ROTATION = "rotation"
 """The folder of `pki` that exists while `windlass rotate-ca` is unfinished."""
 PREVIOUS = f"{ROTATION}/previous"
 """A copy of the old CAs meanwhile, in the layout of `pki`."""
-EMBEDDED_CERTIFICATE = re.compile(rb"""(client-certificate-data["']?:\s*["']?)([A-Za-z0-9+/=]+)""")
+EMBEDDED_CERTIFICATE = rb"""(client-certificate-data["']?:\s*["']?)([A-Za-z0-9+/=]+)"""
 EXPLICIT_VERSION_TAG = 0xA0
 UTC_TIME_LENGTH = 13
 EXTENSIONS_TAG = 0xA3
@@ -168,7 +168,7 @@ def replace_certificate(path: Path, renewed: bytes, kubeconfigs: Iterable[Path])
 
     for kubeconfig in kubeconfigs:
         content = kubeconfig.read_bytes()
-        updated = EMBEDDED_CERTIFICATE.sub(replaced, content)
+        updated = re.sub(EMBEDDED_CERTIFICATE, replaced, content)
         if updated != content:
             write_private(kubeconfig, updated)
     write_private(path, renewed)

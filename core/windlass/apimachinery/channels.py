@@ -8,8 +8,7 @@ channel carries plain text instead of a Status. Pure.
 import base64
 import binascii
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -32,8 +31,7 @@ class ChannelError(WindlassError):
     """A message is invalid in the subprotocol."""
 
 
-@dataclass(frozen=True, slots=True)
-class Codec:
+class Codec(NamedTuple):
     """Reads and writes the messages of one subprotocol."""
 
     protocol: str

@@ -20,9 +20,9 @@ import click
 CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """C0 and C1 controls except tab and newline, and the characters that reorder bidirectional text."""
 LABEL_STYLES = {"windlass": "red", "error": "red", "warning": "yellow", "hint": "cyan", "fix": "cyan", "note": "cyan"}
-_SURROGATES = re.compile(r"[\ud800-\udfff]")
+_SURROGATES = r"[\ud800-\udfff]"
 """In the C locale, Python writes these as raw bytes, which can form a control character."""
-_LABEL = re.compile(rf"^( *(?:{'|'.join(LABEL_STYLES)}):)", re.MULTILINE)
+_LABEL = rf"(?m)^( *(?:{'|'.join(LABEL_STYLES)}):)"
 _remembered_terminals: list[TextIO] = []
 
 
@@ -66,7 +66,7 @@ class _Filter:
         if self.unfiltered.isatty():
             # Libraries send colours to a terminal. They cannot be told from a tenant's, and as escapes they are
             # clutter.
-            shown = _SURROGATES.sub(_as_escape, click.unstyle(text))
+            shown = re.sub(_SURROGATES, _as_escape, click.unstyle(text))
         self.unfiltered.write(escaped(shown))
         return len(text)
 
@@ -148,7 +148,7 @@ def echo_styled(*parts: str | tuple[str, str], err: bool = False) -> None:
     line = "".join(escaped(part) if isinstance(part, str) else _styled(*part) for part in parts)
     has_colour = False
     if is_terminal(stream):
-        line = _SURROGATES.sub(_as_escape, line)
+        line = re.sub(_SURROGATES, _as_escape, line)
         has_colour = _wants_colour()
     click.echo(line, file=stream, err=err, color=has_colour)
 
@@ -162,7 +162,7 @@ def _wants_colour() -> bool:
 
 def report(message: str, *, err: bool = False) -> None:
     """Print a message, with labels such as `warning:` at the start of its lines in colour."""
-    parts = _LABEL.split(message)  # every second part is a label
+    parts = re.split(_LABEL, message)  # every second part is a label
     echo_styled(*((part, LABEL_STYLES[part.strip(" :")]) if at % 2 else part for at, part in enumerate(parts)), err=err)
 
 

@@ -14,9 +14,9 @@ from windlass.errors import ConfigError, WindlassError
 
 MAX_BYTES = 16 << 20
 _PASTED = (
-    (re.compile(r"^```", re.MULTILINE), "remove the Markdown code fence"),
-    (re.compile(r"\u00a0"), "replace the no-break space (U+00A0) with an ordinary space"),
-    (re.compile(r"[\u2018\u2019\u201c\u201d]"), "replace the typographic quotes with straight ones"),
+    (r"(?m)^```", "remove the Markdown code fence"),
+    (r"\u00a0", "replace the no-break space (U+00A0) with an ordinary space"),
+    (r"[\u2018\u2019\u201c\u201d]", "replace the typographic quotes with straight ones"),
 )
 _BOM = "\ufeff"
 _DOS_END_OF_FILE = "\x1a"
@@ -67,4 +67,4 @@ def read_text(path: Path, description: str) -> str:
 def paste_hint(text: str, line: int) -> str:
     """Return a suffix for a syntax error on a line, counted from 1, if copying from a web page may explain it."""
     nearby = "\n".join(text.split("\n", line)[max(line - 2, 0) : line])  # parsers often notice one line late
-    return next((f"; {hint}" for pattern, hint in _PASTED if pattern.search(nearby)), "")
+    return next((f"; {hint}" for pattern, hint in _PASTED if re.search(pattern, nearby)), "")

@@ -27,9 +27,10 @@ _SHAPE = bytes(_NUMBER_SHAPES.get(byte, ord(" ")) for byte in range(256))
 """A translation table for finding numbers that may be out of range. It keeps only digits, dots and exponents."""
 # The limits of int64 have 19 digits, so a shorter integer is always in range.
 _LONG = b"0" * 19
-_NUMBER_TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"|(-?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?)', re.DOTALL)
-_BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*"|([\[{])|([\]}])', re.DOTALL)
-_NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
+# Few bodies need these, so they are compiled on first use.
+_NUMBER_TOKEN = rb'(?s)"(?:[^"\\]|\\.)*"|(-?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?)'
+_BRACKET = rb'(?s)"(?:[^"\\]|\\.)*"|([\[{])|([\]}])'
+_NUL = rb"(?<!\\)(?:\\\\)*\\u0000"
 
 
 @dataclass(slots=True)
@@ -85,7 +86,7 @@ def parse_value(body: bytes) -> Any:
     shape = body.translate(_SHAPE)
     if _LONG in shape or (b"0e" in shape and orjson.dumps(value) != body):
         _check_numbers(body)  # most UIDs look like exponents, so a body that round-trips is not scanned
-    nul = _NUL.search(body) if b"\\u0000" in body else None
+    nul = re.search(_NUL, body) if b"\\u0000" in body else None
     if nul is not None:
         raise BadRequestError(f"a string in the body holds a NUL character: {place(body, nul.end() - 6)}")
     return value
@@ -113,7 +114,7 @@ def _describe(value: Any) -> str:
 
 
 def _check_numbers(body: bytes) -> None:
-    for match in _NUMBER_TOKEN.finditer(body):
+    for match in re.finditer(_NUMBER_TOKEN, body):
         text = match[1]
         if text is None:
             continue
@@ -149,7 +150,7 @@ def _check_nesting(root: Any, body: bytes) -> int:
 
 def _too_deep_at(body: bytes) -> int:
     depth = 0
-    for match in _BRACKET.finditer(body):
+    for match in re.finditer(_BRACKET, body):
         if match[1] is not None:
             depth += 1
         elif match[2] is not None:

@@ -25,7 +25,7 @@ MAX_NODES = 200_000
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _MAX_PATH_LENGTH = 512
-_QUOTE_ESCAPE = re.compile(r"(\\\\)|\\(?=')")
+_QUOTE_ESCAPE = r"(\\\\)|\\(?=')"
 _BACKSLASH = "\ue000"
 """Replaces the backslash of `\\'` during parsing. kubectl allows that escape in double quotes, and libyaml does not."""
 
@@ -129,7 +129,7 @@ def _documents(text: str, budget: Budget, builder: type[_Builder]) -> Iterator[D
 def _events(text: str) -> Iterator[Any]:
     if "\\'" not in text or _BACKSLASH in text:
         return iter(yaml.parse(text, Loader=_LOADER))
-    return map(_restored, yaml.parse(_QUOTE_ESCAPE.sub(lambda found: found[1] or _BACKSLASH, text), Loader=_LOADER))
+    return map(_restored, yaml.parse(re.sub(_QUOTE_ESCAPE, lambda found: found[1] or _BACKSLASH, text), Loader=_LOADER))
 
 
 def _restored(event: Any) -> Any:

@@ -73,10 +73,12 @@ class Wire:
 
         def connect() -> Wire:
             url = urlsplit(server)
-            with socket.create_connection((url.hostname, url.port or (443 if tls else 80)), timeout_seconds) as opened:
+            host = _encoded(url.hostname or "")
+            address = (host, url.port or (443 if tls else 80))
+            with socket.create_connection(address, timeout_seconds) as opened:  # type: ignore[arg-type]  # bytes work
                 opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 keep_alive(opened)
-                taken = tls.wrap_socket(opened, server_hostname=name or url.hostname) if tls else opened.dup()
+                taken = tls.wrap_socket(opened, server_hostname=_encoded(name or "") or host) if tls else opened.dup()
             return cls(taken, url.netloc.rpartition("@")[2], waiter)
 
         return await waiter.call(connect, discard=cls.close)
@@ -146,6 +148,11 @@ class Wire:
                 with suppress(OSError):
                     self._socket.shutdown(socket.SHUT_RDWR)
                 self._socket.close()
+
+
+def _encoded(host: str) -> bytes:
+    """For any name in text, `socket` and `ssl` would import the IDNA codec, which takes 2 ms."""
+    return host.encode("ascii" if host.isascii() else "idna")
 
 
 def keep_alive(opened: socket.socket) -> None:

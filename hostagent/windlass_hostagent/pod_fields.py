@@ -15,11 +15,6 @@ TERMINAL_PHASES = ("Succeeded", "Failed")
 SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
 
 
-def is_terminal(pod: ObjView) -> bool:
-    """Return whether a pod's phase is Succeeded or Failed."""
-    return (pod.get("status") or {}).get("phase") in TERMINAL_PHASES
-
-
 def is_loopback_only(pod: ObjView) -> bool:
     """Return whether a pod asks for no interface but loopback. It then has no address."""
     return annotations_of(pod).get(LOOPBACK_ONLY) == "true"

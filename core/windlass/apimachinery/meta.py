@@ -126,6 +126,11 @@ def is_ready(obj: Mapping[str, Any]) -> bool:
     return is_condition_true((obj.get("status") or {}).get("conditions"), "Ready")
 
 
+def is_terminal(pod: Mapping[str, Any]) -> bool:
+    """Return whether a pod has succeeded or failed. None of its containers starts again."""
+    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+
+
 def set_condition(conditions: Sequence[Mapping[str, Any]] | None, condition: Mapping[str, Any], now: str) -> list[Obj]:
     """Return the conditions with one added or replaced, in place of the old one of its type.
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_terminal
 from windlass.clock import housekeeping
 from windlass.plugin.hostfs.cgroup_files import CGROUPS, PROC
 from windlass_hostagent.confinement import limits
 from windlass_hostagent.confinement.cgroups import UNLIMITED, PodCgroup
 from windlass_hostagent.eviction.ranking import requested
 from windlass_hostagent.eviction.thresholds import Threshold
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.stats.sample import MemorySample

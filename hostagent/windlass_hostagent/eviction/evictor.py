@@ -3,12 +3,12 @@
 from collections.abc import Awaitable, Callable, Sequence
 
 from windlass import Clock, Obj, RuntimeDriverError
+from windlass.apimachinery.meta import is_terminal
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
 from windlass_hostagent.eviction.ranking import is_critical
 from windlass_hostagent.eviction.thresholds import RESOURCES, Shortage
 from windlass_hostagent.metrics import EVICTIONS
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
 

@@ -7,12 +7,12 @@ from itertools import accumulate
 from typing import Any
 
 from windlass import Obj, RuntimeDriverError
+from windlass.apimachinery.meta import is_terminal
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, RuntimeDriver
 from windlass.plugin.interfaces.runtime_features import LayerKeeping
 from windlass_hostagent.eviction.image_gc import ImageGarbageCollector
 from windlass_hostagent.extensions import Extension
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.watching.watchers import contained
 from windlass_hostlib.disk_use import DiskMeasuring

@@ -8,7 +8,7 @@ from functools import partial
 from windlass import ApiError, Obj
 from windlass.aio import wait_event
 from windlass.aio.escapes import in_own_task
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, is_terminal
 from windlass.apis.resources import NODES
 from windlass.boundary.calls import PluginCallError
 from windlass.clock import housekeeping
@@ -16,7 +16,6 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.devices import DeviceAccess, DeviceDriver, DeviceWatching
 from windlass_hostagent.devices.labels import DeviceLabels
 from windlass_hostagent.extensions import ANY_ERROR, Extension
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
 from windlass_kinds.core.v1.nodes.devices import DEVICES_ANNOTATION
 

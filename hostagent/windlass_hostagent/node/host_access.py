@@ -12,13 +12,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from windlass import Clock, NetworkDriverError, Obj, ObjView
+from windlass.apimachinery.meta import is_terminal
 from windlass.client import Informer
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.driver_calls import call_network
-from windlass_hostagent.pod_fields import administers_network, is_terminal, pod_ips
+from windlass_hostagent.pod_fields import administers_network, pod_ips
 from windlass_hostagent.static.manifest import is_static
 from windlass_hostlib.host_access import (
     MANAGER_PORT,

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_terminal
 from windlass_hostagent.confinement.keeper import LimitKeeper
 from windlass_hostagent.eviction.disk.guard import DiskGuard, DiskParts
 from windlass_hostagent.eviction.disk.meter import DiskMeter
@@ -18,7 +19,6 @@ from windlass_hostagent.eviction.reclaim import DiskReclaimer
 from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_thresholds
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.node import forecast
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.termination_reason import TerminationReason

@@ -13,6 +13,7 @@ from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to_loop
+from windlass.apimachinery.meta import is_terminal
 from windlass.backoff import Backoff, jittered
 from windlass.clock import Ages, rfc3339
 from windlass.logs import get_logger
@@ -21,7 +22,7 @@ from windlass_hostagent.devices.health import with_device_health
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.fetch import next_moment, reads_since
 from windlass_hostagent.metrics import POD_STARTS, POD_SYNCS, runtime_call
-from windlass_hostagent.pod_fields import declared_containers, is_terminal, pod_ips, restart_policy
+from windlass_hostagent.pod_fields import declared_containers, pod_ips, restart_policy
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.extra_runtimes.errors import RuntimeUnavailableError
 from windlass_hostagent.pods.halt import PodHalt

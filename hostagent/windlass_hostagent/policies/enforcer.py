@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import first, wait_event
-from windlass.apimachinery.meta import labels_of, namespaced_name
+from windlass.apimachinery.meta import is_terminal, labels_of, namespaced_name
 from windlass.logs import get_logger
 from windlass.objects import Selection, from_label_selector
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.policy import PolicyDriver, PolicyKey, PolicyState
 from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
-from windlass_hostagent.pod_fields import is_terminal, pod_ips
+from windlass_hostagent.pod_fields import pod_ips
 from windlass_hostagent.policies.dns import DnsRules
 from windlass_hostagent.policies.plan import LocalPod, plan_policy, yield_to
 from windlass_kinds.rules.isolation import ISOLATION_POLICY, is_default_policy

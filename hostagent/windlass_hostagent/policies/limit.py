@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from windlass import Clock, NetworkDriverError, ObjView
 from windlass.aio import wait_event
+from windlass.apimachinery.meta import is_terminal
 from windlass.logs import get_logger
 from windlass.objects import labels_of
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.policy import Place
 from windlass_hostagent.degraded import Degradations
-from windlass_hostagent.pod_fields import is_terminal, pod_ips
+from windlass_hostagent.pod_fields import pod_ips
 from windlass_hostagent.policies.confined_clients import ConfinedClients
 from windlass_hostagent.policies.limit_rules import LimitPlan, removal, ruleset
 from windlass_hostagent.policies.plan import slice_addresses

@@ -12,7 +12,14 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from windlass import Obj
-from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_ready, labels_of, namespaced_name
+from windlass.apimachinery.meta import (
+    annotations_of,
+    is_being_deleted,
+    is_ready,
+    is_terminal,
+    labels_of,
+    namespaced_name,
+)
 from windlass_hostlib.presence import Member, Presence, Problem
 
 REQUEST = "windlass.dev/docker-presence"
@@ -80,15 +87,11 @@ def _rejections(members: Sequence[Member], reason: str, message: str) -> list[Pr
 def _members(pods: Sequence[Obj]) -> list[Member]:
     newest_first = sorted(pods, key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
     members = []
-    for pod in sorted(newest_first, key=lambda pod: (is_being_deleted(pod), _has_finished(pod))):
+    for pod in sorted(newest_first, key=lambda pod: (is_being_deleted(pod), is_terminal(pod))):
         owner = "".join(reference["uid"] for reference in pod["metadata"].get("ownerReferences") or ())
-        is_active = not (is_being_deleted(pod) or _has_finished(pod))
+        is_active = not (is_being_deleted(pod) or is_terminal(pod))
         members.append(Member(pod["metadata"]["uid"], owner, is_active, is_ready(pod)))
     return members
-
-
-def _has_finished(pod: Obj) -> bool:
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
 def _parse(text: str) -> tuple[dict[str, str], dict[str, list[str]]]:

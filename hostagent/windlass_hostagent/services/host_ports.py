@@ -1,8 +1,9 @@
 """Finds the pods whose `hostPort`s the proxy must forward. Pure."""
 
 from windlass import ObjView
+from windlass.apimachinery.meta import is_terminal
 from windlass.plugin.interfaces.proxy import POD_PREFIX, ServiceKey
-from windlass_hostagent.pod_fields import declared_containers, is_terminal, pod_ips
+from windlass_hostagent.pod_fields import declared_containers, pod_ips
 
 
 def pod_key(pod: ObjView) -> ServiceKey:

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_terminal
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass_hostagent.cleanup import brokered_pods, interrupt_hung_volumes
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.shutdown.order import Report, longest_grace, stop_together, turns

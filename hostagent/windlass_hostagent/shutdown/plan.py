@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from windlass import Obj
-from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, is_terminal
+from windlass.apimachinery.meta import is_terminal
+from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY
 from windlass_hostagent.pods.steps.termination import pod_grace
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj, WindlassError
 from windlass.aio import within
+from windlass.apimachinery.meta import key_of
 from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apis.resources import DAEMONSETS, PODS
 from windlass.client import Client
@@ -32,19 +33,14 @@ LOCAL_DATA = Guard("--delete-emptydir-data", "their emptyDir volumes would be lo
 UNMANAGED = Guard("--force", "no controller would replace them", "deleting pods that no controller replaces")
 
 
-def name_of(pod: Obj) -> str:
-    """Return `NAMESPACE/NAME`."""
-    return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
-
-
 async def sort_pods(pods: Sequence[Obj], client: Client) -> tuple[list[Obj], dict[Guard, list[str]]]:
     """Return the pods that a drain evicts, and the names of those to which each guard applies. Raises ApiError."""
     pods = [pod for pod in pods if MIRROR_ANNOTATION not in annotations_of(pod)]
     guarded: dict[Guard, list[str]] = defaultdict(list)
     for pod in pods:
         for guard in await _guards_of(client, pod):
-            guarded[guard].append(name_of(pod))
-    return [pod for pod in pods if name_of(pod) not in guarded.get(DAEMON, ())], dict(guarded)
+            guarded[guard].append(key_of(pod))
+    return [pod for pod in pods if key_of(pod) not in guarded.get(DAEMON, ())], dict(guarded)
 
 
 async def _guards_of(client: Client, pod: Obj) -> list[Guard]:
@@ -84,7 +80,7 @@ class Evictions:
 
     async def run(self, client: Client) -> None:
         """Return when the pods no longer exist. Raises WindlassError with those that still do."""
-        remaining = {name_of(pod): pod for pod in self.pods}
+        remaining = {key_of(pod): pod for pod in self.pods}
         removal = self._remove_all(client, remaining)
         try:
             await (removal if self.timeout_seconds is None else within(self.clock, self.timeout_seconds, removal))
@@ -103,9 +99,9 @@ class Evictions:
             await self._evict(client, pod)
             await self._wait_until_deleted(client, pod)
         except ApiError as error:
-            self.on_error(f"pod {name_of(pod)}: {error}")
+            self.on_error(f"pod {key_of(pod)}: {error}")
         else:
-            del remaining[name_of(pod)]
+            del remaining[key_of(pod)]
             self.on_evicted(pod)
 
     async def _evict(self, client: Client, pod: Obj) -> None:
@@ -127,7 +123,7 @@ class Evictions:
                     raise
                 reason = " ".join([error.message, *(cause.message for cause in error.details.causes)])
                 if reason != reported:
-                    self.on_waiting(f"waiting to evict pod {name_of(pod)}: {reason}")
+                    self.on_waiting(f"waiting to evict pod {key_of(pod)}: {reason}")
                 reported = reason
             else:
                 return
@@ -139,7 +135,7 @@ class Evictions:
         while current := await _current(client, pod):
             awaited = awaited_uploads(current)
             if awaited and awaited != reported:
-                self.on_waiting(f"waiting for pod {name_of(pod)}: {awaited}")
+                self.on_waiting(f"waiting for pod {key_of(pod)}: {awaited}")
             reported = awaited
             await self.clock.sleep(self.poll_seconds)
 

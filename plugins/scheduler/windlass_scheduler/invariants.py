@@ -10,6 +10,7 @@ from typing import Any
 import orjson
 
 from windlass import Change, ChangeType, Obj, Progress, Store
+from windlass.apimachinery.meta import is_terminal
 from windlass.objects import from_label_selector
 from windlass_kinds.objects.pods import CPU, matches_node, pod_requests, resource_amount
 
@@ -53,7 +54,9 @@ class InvariantChecker:
             colocated = [
                 other for other in self._pods.values() if other["spec"].get("nodeName") == node and other is not pod
             ]
-            for problem in broken_rules(pod, self._nodes[node], [other for other in colocated if not has_ended(other)]):
+            for problem in broken_rules(
+                pod, self._nodes[node], [other for other in colocated if not is_terminal(other)]
+            ):
                 self.problems.append(f"revision {change.revision}: {change.key} was bound to {node}: {problem}")
 
     def _track_node(self, change: Change) -> None:
@@ -94,11 +97,6 @@ def _avoids(pod: Obj, other: Obj) -> bool:
     )
 
 
-def has_ended(pod: Mapping[str, Any]) -> bool:
-    """Return whether a pod has terminated."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
 def cpu_of(pod: Mapping[str, Any]) -> int:
     """Return the CPU that a pod requests, or 0 if it has terminated."""
-    return 0 if has_ended(pod) else pod_requests(pod["spec"]).get(CPU, 0)
+    return 0 if is_terminal(pod) else pod_requests(pod["spec"]).get(CPU, 0)

@@ -6,8 +6,8 @@ import pytest
 
 from tests.support.agent import make_pod
 from tests.support.pods import build_pod
+from windlass.apimachinery.meta import is_terminal
 from windlass.apis.resources import NODES, PODS
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.admission import rejection_of
 from windlass_kinds.rules.pod_resources import pod_requests
 

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from windlass import Obj
 from windlass.apimachinery.memoize import memoize_by_value
-from windlass.apimachinery.meta import is_sidecar
+from windlass.apimachinery.meta import is_sidecar, is_terminal
 from windlass.plugin.interfaces.runtime import ContainerResources
-from windlass_hostagent.pod_fields import declared_containers, is_terminal
+from windlass_hostagent.pod_fields import declared_containers
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
 from windlass_kinds.rules.pod_resources import container_limits, container_requests, pod_limits, pod_requests
 

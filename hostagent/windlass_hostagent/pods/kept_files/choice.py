@@ -4,9 +4,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.apimachinery.meta import is_being_deleted
+from windlass.apimachinery.meta import is_being_deleted, is_terminal
 from windlass.plugin.interfaces.runtime_features import KeptLayer
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_kinds.objects.kept_files import ReportedLayer, are_replicas, files_id_of, group_of
 
 CONTAINER = "container"

@@ -5,13 +5,12 @@ from collections.abc import Callable, Sequence
 
 from windlass import ApiError, Obj, RuntimeDriverError
 from windlass.aio import wait_event
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, is_terminal
 from windlass.apis.resources import NODES
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import KeptLayer, LayerKeeping
 from windlass_hostagent.failpoints import fail_point
-from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.kept_files.choice import (
     Choice,

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from functools import partial
 
 from windlass import Obj
-from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_sidecar
-from windlass_hostagent.pod_fields import declared_containers, is_loopback_only, is_terminal, restart_policy
+from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_sidecar, is_terminal
+from windlass_hostagent.pod_fields import declared_containers, is_loopback_only, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
 from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, pending_init
 from windlass_hostagent.pods.status import conditions

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, PODS, SERVICES
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal, labels_of
 from windlass_compose.markers import (
     GATE_FAILED,
     HOST_ADDRESS,
@@ -19,7 +19,7 @@ from windlass_compose.markers import (
     services_of,
 )
 from windlass_compose.names import object_name
-from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, number_of, state_of, statuses_of
+from windlass_compose.rollouts.pods import has_condition, is_observed, number_of, state_of, statuses_of
 from windlass_compose.switches import EXIT_CODES, is_created, is_stopped, stopped_replicas
 from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
@@ -171,9 +171,9 @@ def _service(key: str, workload: Obj, objects: Sequence[Obj]) -> Service:
     template = workload["spec"]["template"]
     spec = _spec_of(template, key)
     pods = [obj for obj in objects if obj["kind"] == "Pod" and get_controller_of(obj)]
-    active = [pod for pod in pods if not is_finished(pod)]
+    active = [pod for pod in pods if not is_terminal(pod)]
     # Of the pods that have finished, such as a Job's attempts, the latest stand for the missing replicas.
-    finished = [pod for pod in reversed(pods) if is_finished(pod) and _is_current(pod, workload)]
+    finished = [pod for pod in reversed(pods) if is_terminal(pod) and _is_current(pod, workload)]
     pods = active + finished[: max(wanted_replicas(workload) - len(active), 0)]
     pods.sort(key=lambda pod: not _is_current(pod, workload))
     containers = [_container(f"{project}-{name}-{number}", key, pod, workload) for number, pod in enumerate(pods, 1)]
@@ -240,7 +240,7 @@ def _container(name: str, key: str, pod: Obj, workload: Obj) -> Container:
         ended = {}
         if "readinessProbe" in spec:
             health = _health_of(status)
-    elif is_finished(pod) or has_failed_for_good(pod, status) or _has_succeeded(pod, status):
+    elif is_terminal(pod) or has_failed_for_good(pod, status) or _has_succeeded(pod, status):
         state = "exited"
     elif ended:
         state = "restarting"

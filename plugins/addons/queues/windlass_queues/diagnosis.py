@@ -7,11 +7,11 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import JOBS, PODS
 from windlass.errors import WindlassError
-from windlass.objects import find_condition, is_condition_true
+from windlass.objects import find_condition, is_condition_true, key_of
 from windlass_diagnosis import Check, Problem
 from windlass_queues.jobs import admission_of, is_finishing
 from windlass_queues.names import QUEUES, Reason, queue_name
-from windlass_queues.status import FAR_BACK, job_key, waiting_jobs
+from windlass_queues.status import FAR_BACK, waiting_jobs
 from windlass_queues.wait_records import recorded_wait
 
 _ERRORS: dict[str, str] = {
@@ -68,7 +68,7 @@ def _problem(kind: str, reason: str, message: str) -> Problem:
 async def _place(job: Obj, cluster: Any) -> str:
     with suppress(WindlassError):  # a tenant may not be allowed to read Queues
         for entry in waiting_jobs(await cluster.get(QUEUES, queue_name(job), "") or {}):
-            if entry["job"] == job_key(job) and "place" in entry and "kind" not in entry:
+            if entry["job"] == key_of(job) and "place" in entry and "kind" not in entry:
                 return f"place {entry['place']}"
     return FAR_BACK
 

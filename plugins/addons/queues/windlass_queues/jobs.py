@@ -82,11 +82,6 @@ def job_reference(pod: ObjView) -> ObjView | None:
     return owner if owner and owner["kind"] == "Job" and owner["apiVersion"] == JOBS.api_version else None
 
 
-def has_terminated(pod: ObjView) -> bool:
-    """Return whether a pod no longer uses its node."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
 def unready_since(pod: ObjView) -> str | None:
     """Return since when a pod is not ready, or None if it is. A container that has succeeded counts as ready."""
     status = pod.get("status") or {}

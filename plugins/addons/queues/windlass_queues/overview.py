@@ -6,16 +6,16 @@ from typing import Any
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import JOBS, NAMESPACES, NODES, PODS
-from windlass.objects import find_condition, is_condition_true, is_extended, labels_of
+from windlass.objects import find_condition, is_condition_true, is_extended, is_terminal, key_of, labels_of
 from windlass.plugin.apiserver import ServerContext
 from windlass.plugin.interfaces.authn import Attributes
 from windlass_kinds.objects.devices import WHOLE_DEVICE, device_number, device_share
 from windlass_kinds.objects.pods import pod_requests, reserved_spec
 from windlass_queues.amounts import Amounts, format_amounts, parse_amounts, thousandths
-from windlass_queues.jobs import admission_of, has_terminated, is_finishing
+from windlass_queues.jobs import admission_of, is_finishing
 from windlass_queues.members import IMPLICIT_QUEUE, granted_priorities
 from windlass_queues.names import QUEUES, default_queue, is_granted, queue_name
-from windlass_queues.status import job_key, waiting_jobs
+from windlass_queues.status import waiting_jobs
 from windlass_queues.wait_records import recorded_wait
 
 MODEL_LABEL = "nvidia.com/gpu.product"
@@ -76,7 +76,7 @@ def _waiting_jobs(jobs: Iterable[ObjView]) -> Iterator[Obj]:
         condition = admission_of(job)
         if condition.get("status") == "False" and not (is_finishing(job) or job["spec"].get("suspend")):
             wait = {key: condition.get(key, "") for key in ("reason", "message")}
-            yield {"queue": queue_name(job) or IMPLICIT_QUEUE, "job": job_key(job), **wait}
+            yield {"queue": queue_name(job) or IMPLICIT_QUEUE, "job": key_of(job), **wait}
 
 
 def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterator[Obj]:
@@ -85,7 +85,7 @@ def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterato
         if condition.get("status") != "False":
             continue
         queue = queue_name(pod) or default_queue(queues, pod["metadata"]["namespace"])
-        entry = {"queue": queue or IMPLICIT_QUEUE, "job": job_key(pod), "kind": "Pod"}
+        entry = {"queue": queue or IMPLICIT_QUEUE, "job": key_of(pod), "kind": "Pod"}
         queued = recorded_wait(condition)
         if queued:
             yield entry | queued._asdict()
@@ -119,7 +119,7 @@ def _occupied_by(pods: Iterable[ObjView]) -> Amounts:
     used = Amounts()
     shared: set[tuple[str, int]] = set()
     for pod in pods:
-        if has_terminated(pod):
+        if is_terminal(pod):
             continue
         used.update({name: thousandths(name, amount) for name, amount in pod_requests(reserved_spec(pod)).items()})
         share = device_share(pod)

@@ -13,13 +13,12 @@ from windlass.apis.resources import (
     RESOURCEQUOTAS,
 )
 from windlass.client import InformerFactory
-from windlass.objects import is_extended
+from windlass.objects import is_extended, is_terminal
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass_kinds.objects.pods import classes_by_resource
 from windlass_kinds.objects.quota import concerned, counts, usage_of
 from windlass_queues.amounts import Amounts, demand_of, parse_amounts
 from windlass_queues.gangs import Key, Wait
-from windlass_queues.jobs import has_terminated
 from windlass_queues.members import IMPLICIT_QUEUE, has_guarantees, is_member
 from windlass_queues.names import Reason, default_queue, is_granted, queue_name
 
@@ -129,7 +128,7 @@ class Rules:
             if consumer["uid"] in uids:
                 return False
             pod = self._pods.get(claim["metadata"]["namespace"], consumer["name"])
-            if pod is not None and not has_terminated(pod) and self.queue_of(pod) == queue:
+            if pod is not None and not is_terminal(pod) and self.queue_of(pod) == queue:
                 return True
         return False
 
@@ -169,7 +168,7 @@ class Rules:
         for quota in (quota for namespace in namespaces for quota in self.quotas.list(namespace)):
             limits |= {(_owner(quota), resource): amount for resource, amount in _hard(quota).items()}
             for pod in self._pods.list(quota["metadata"]["namespace"]):
-                if has_terminated(pod) or is_charged(pod):
+                if is_terminal(pod) or is_charged(pod):
                     continue  # the plan subtracts the charged pods, which would otherwise count twice
                 for key, amount in _quota_usage(quota, pod):
                     limits[key] -= amount

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from windlass import Obj, ObjView
 from windlass.clock import rfc3339
-from windlass.objects import annotations_of, set_condition
+from windlass.objects import annotations_of, key_of, set_condition
 from windlass_kinds.objects.workloads import ADMITTED, ADMITTED_PODS, admitted_pods
 from windlass_queues.amounts import Amounts, format_amounts, parse_amounts
 from windlass_queues.gangs import Queue, Wait
@@ -55,11 +55,6 @@ def pod_message(waiter: Waiter) -> str:
     if waiter.workload.is_job:
         return f'its Job waits in Queue "{queue}"; see `windlass why job/{name}`'
     return waiter.record.for_pod()
-
-
-def job_key(job: ObjView) -> str:
-    """Return `namespace/name`."""
-    return f"{job['metadata']['namespace']}/{job['metadata']['name']}"
 
 
 def waiting_jobs(queue: ObjView) -> list[Obj]:
@@ -131,7 +126,7 @@ def entries_of(waiters: Sequence[Waiter]) -> list[Obj]:
     entries = []
     for workload, wait, place in waiters[:MAX_LISTED_JOBS]:
         entry: Obj = {
-            "job": job_key(workload.obj),
+            "job": key_of(workload.obj),
             "reason": wait.reason.value,
             "message": wait.message[:MAX_MESSAGE_LENGTH],
         }

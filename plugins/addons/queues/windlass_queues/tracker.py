@@ -6,14 +6,14 @@ from itertools import count
 
 from windlass import ObjView
 from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal, key_of, labels_of
 from windlass.plugin.interfaces.scheduler import SchedulerHandle
 from windlass_kinds.objects.volumes import SELECTED_NODE
-from windlass_queues.jobs import admission_of, has_terminated, is_finishing, job_reference, unready_since
+from windlass_queues.jobs import admission_of, is_finishing, job_reference, unready_since
 from windlass_queues.members import is_member
 from windlass_queues.names import QUEUES, Reason, queue_name
 from windlass_queues.rules import Rules
-from windlass_queues.status import job_key, waiting_jobs
+from windlass_queues.status import waiting_jobs
 from windlass_queues.workloads import Workload
 
 JOB_INDEX = "queues/job"
@@ -37,7 +37,7 @@ class Tracker:
         self.needs_plan = True
         self.has_new_capacity = False
         """Whether the nodes, or the pods outside all Queues, have changed."""
-        self.pods.add_index(JOB_INDEX, lambda pod: [] if has_terminated(pod) else _job_uid(pod))
+        self.pods.add_index(JOB_INDEX, lambda pod: [] if is_terminal(pod) else _job_uid(pod))
         self.pods.add_index(SUCCEEDED_INDEX, lambda pod: _job_uid(pod) if _has_succeeded(pod) else [])
         self.rules.queues = {queue["metadata"]["name"]: queue for queue in informers.informer(QUEUES).list()}
         # Timestamps have whole seconds. The listed order keeps the order of arrival for the next leader.
@@ -87,7 +87,7 @@ class Tracker:
         """Return an object's workload. A new one keeps the place that a former leader listed for it."""
         uid = obj["metadata"]["uid"]
         if uid not in self.workloads:
-            sequence = self._listed.pop((None if is_job else "Pod", job_key(obj)), None)
+            sequence = self._listed.pop((None if is_job else "Pod", key_of(obj)), None)
             self.workloads[uid] = Workload(obj, is_job, next(self._sequences) if sequence is None else sequence)
         return self.workloads[uid]
 
@@ -138,7 +138,7 @@ class Tracker:
     def assign(self, pod: ObjView) -> Workload | None:
         """Give a pod to its workload. One that no queued Job owns is its own, if it has a Queue."""
         workload = self.workload_of(pod)
-        is_queued = workload is None and not has_terminated(pod) and self.rules.queue_of(pod) is not None
+        is_queued = workload is None and not is_terminal(pod) and self.rules.queue_of(pod) is not None
         if is_queued and (pod["spec"].get("nodeName") or not self.is_job_unknown(pod)):
             workload = self._get_or_create(pod, is_job=False)
         own = self.workloads.get(pod["metadata"]["uid"])
@@ -241,7 +241,7 @@ def is_newer(obj: ObjView, known: ObjView) -> bool:
 
 def _is_own_binding(workload: Workload, old: ObjView, new: ObjView) -> bool:
     """Return whether an event only confirms the binding of a Job's pod, which its reading already has."""
-    if not workload.is_job or old["spec"].get("nodeName") or is_being_deleted(new) or has_terminated(new):
+    if not workload.is_job or old["spec"].get("nodeName") or is_being_deleted(new) or is_terminal(new):
         return False
     is_bound = bool(new["spec"].get("nodeName")) and not workload.reading.pending
     return is_bound and get_controller_of(old) == get_controller_of(new)
@@ -265,7 +265,7 @@ def _job_facts(job: ObjView) -> tuple[object, ...]:
 
 def _use(pod: ObjView | None) -> tuple[object, ...]:
     """Return what other pods notice of a pod on a node."""
-    return (pod["spec"], labels_of(pod)) if pod and pod["spec"].get("nodeName") and not has_terminated(pod) else ()
+    return (pod["spec"], labels_of(pod)) if pod and pod["spec"].get("nodeName") and not is_terminal(pod) else ()
 
 
 def _pod_facts(pod: ObjView | None) -> tuple[object, ...]:
@@ -274,7 +274,7 @@ def _pod_facts(pod: ObjView | None) -> tuple[object, ...]:
         return ()
     status = pod.get("status") or {}
     deleted_at = pod["metadata"].get("deletionTimestamp")  # it changes when the grace period is shortened
-    state = deleted_at, has_terminated(pod), unready_since(pod), status.get("resourceClaimStatuses")
+    state = deleted_at, is_terminal(pod), unready_since(pod), status.get("resourceClaimStatuses")
     return pod["spec"], labels_of(pod), get_controller_of(pod), state
 
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from windlass import ConflictError, ControllerContext, NotFoundError, Obj
 from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.client import KeyedLoop, own_key, split_key
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal
 from windlass_run import fallback, names, placement, states
 
 TRACKING = "batch.kubernetes.io/job-tracking"
@@ -17,11 +17,11 @@ POLL_SECONDS = 2.0
 
 
 def _waits(pod: Obj) -> bool:
-    return names.HOME_NODE in annotations_of(pod) and not (pod["spec"].get("nodeName") or states.has_ended(pod))
+    return names.HOME_NODE in annotations_of(pod) and not (pod["spec"].get("nodeName") or is_terminal(pod))
 
 
 def _has_failed_check(pod: Obj) -> bool:
-    return names.FALLBACK in annotations_of(pod) and states.has_ended(pod) and bool(states.launcher_failure(pod))
+    return names.FALLBACK in annotations_of(pod) and is_terminal(pod) and bool(states.launcher_failure(pod))
 
 
 def _keys_of(pod: Obj) -> list[str]:

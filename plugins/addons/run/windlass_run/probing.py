@@ -8,6 +8,7 @@ from contextlib import suppress
 from windlass import ApiError, Obj
 from windlass.apis.resources import PODS
 from windlass.client import Client
+from windlass.objects import is_terminal
 from windlass_run import names, states
 from windlass_run.launching import TOOLS
 from windlass_run.manifests import new_name
@@ -32,7 +33,7 @@ async def lacks_tools(client: Client, job: Obj) -> bool | None:
     try:
         async with asyncio.timeout(PROBE_SECONDS):
             await create_small_pod(client, pod)
-            while not (states.has_ended(pod) or states.waiting_reason({"spec": {}}, [pod])):
+            while not (is_terminal(pod) or states.waiting_reason({"spec": {}}, [pod])):
                 await asyncio.sleep(POLL_SECONDS)
                 pod = await client.get(PODS, name, namespace)
     except ApiError, TimeoutError:  # the run itself reports what keeps it from starting

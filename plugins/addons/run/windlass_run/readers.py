@@ -9,7 +9,7 @@ from contextlib import suppress
 from windlass import ApiError, ForbiddenError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, is_terminal
 from windlass_run import names, states
 from windlass_run.manifests import new_name, shared_claims
 from windlass_run.names import CLAIMS_PATH, PROGRAMS_VOLUME
@@ -130,7 +130,7 @@ async def create_small_pod(client: Client, pod: Obj) -> str:
 
 async def _waiting_reason(client: Client, name: str, namespace: str) -> str:
     pod = await client.get(PODS, name, namespace)
-    if states.has_ended(pod):
+    if is_terminal(pod):
         raise WindlassError(f"the pod that reads it {states.outcome(pod)}")
     if states.is_running(pod):
         return ""

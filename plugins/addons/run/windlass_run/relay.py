@@ -14,7 +14,7 @@ from functools import partial
 from windlass import ApiError, ForbiddenError, Obj, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, is_terminal
 from windlass_run import fallback, names, readers, results, states
 from windlass_run.arrays import trial_number
 from windlass_run.launching import STATE_PATH, VOLUME_PATH, Layout, command_of
@@ -121,7 +121,7 @@ class Relay:
 
     async def _catch_up(self, client: Client, pods: Sequence[Obj]) -> None:
         """Print the output of the trials that have finished, and of attempts whose successors still wait."""
-        idle = {states.index_of(pod) for pod in pods if "status" not in pod or states.has_ended(pod)}
+        idle = {states.index_of(pod) for pod in pods if "status" not in pod or is_terminal(pod)}
         idle -= {states.index_of(pod) for pod in pods if states.is_running(pod)}
         if idle and not states.is_finished(self._job):
             with suppress(WindlassError):  # `collect` tries again

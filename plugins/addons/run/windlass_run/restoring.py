@@ -7,7 +7,7 @@ from copy import deepcopy
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import CONFIGMAPS, JOBS, PERSISTENTVOLUMECLAIMS, PODS
-from windlass.objects import is_being_deleted, labels_of
+from windlass.objects import is_being_deleted, is_terminal, labels_of
 from windlass.plugin.interfaces.restore import Restore
 from windlass_run import names, states
 
@@ -51,7 +51,7 @@ def _keep_runs(restore: Restore, jobs: list[Obj]) -> None:
         return not uids.isdisjoint(_owner_uids(obj))
 
     restore.keep_existing(CONFIGMAPS, is_part)  # a fetch needs the launcher
-    restore.keep_existing(PODS, lambda pod: is_part(pod) and states.has_ended(dict(pod)))  # they have the exit codes
+    restore.keep_existing(PODS, lambda pod: is_part(pod) and is_terminal(pod))  # they have the exit codes
     restore.note("keep newer runs with their files", sorted(finished))
     restore.note("cancel newer runs, and keep their files", sorted(cancelled))
 

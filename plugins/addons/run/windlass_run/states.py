@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, find_condition, is_being_deleted, is_condition_true
+from windlass.objects import annotations_of, find_condition, is_being_deleted, is_condition_true, is_terminal
 from windlass_run import names
 
 KILLED_BY = 128
@@ -135,11 +135,6 @@ def has_run(pod: Obj) -> bool:
     return is_running(pod)
 
 
-def has_ended(pod: Obj) -> bool:
-    """Return whether a pod's phase is final."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
 def finished_at(pod: Obj) -> str:
     """Return when a pod's program has exited, or ''."""
     return str(_container_state(pod).get("terminated", {}).get("finishedAt") or "")
@@ -216,7 +211,7 @@ def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
     if admission.get("status") == "False":
         return _with_awaited_machine(job, str(admission.get("message", "")))
     for pod in pods:
-        if has_ended(pod) or is_being_deleted(pod):
+        if is_terminal(pod) or is_being_deleted(pod):
             continue
         scheduling = find_condition(_conditions(pod), "PodScheduled") or {}
         waiting = _container_state(pod).get("waiting") or {}

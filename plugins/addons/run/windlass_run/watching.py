@@ -9,7 +9,7 @@ from windlass import ApiError, Obj, Resource, WindlassError
 from windlass.aio import first
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
-from windlass.objects import is_being_deleted
+from windlass.objects import is_being_deleted, is_terminal
 from windlass_kinds.objects.volumes import awaited_uploads
 from windlass_run import names, placement, results, states
 from windlass_run.arrays import trial_number
@@ -87,7 +87,7 @@ class Watcher:
 
     def _observe(self, resource: Resource, obj: Obj, *, is_deleted: bool) -> None:
         if resource is PODS:
-            marks = {"deletionTimestamp": "unknown"} if is_deleted and not states.has_ended(obj) else {}
+            marks = {"deletionTimestamp": "unknown"} if is_deleted and not is_terminal(obj) else {}
             self._observe_pod(obj | {"metadata": marks | obj["metadata"]})
             if self.on_pod:
                 self.on_pod(obj, is_deleted=is_deleted)
@@ -103,7 +103,7 @@ class Watcher:
         subject = self._name
         if is_array or states.size_of(self.job) > 1:
             subject += f": {'trial' if is_array else 'rank'} {trial_number(self.job, states.index_of(pod))}"
-        has_stopped = states.has_ended(pod) or is_being_deleted(pod)
+        has_stopped = is_terminal(pod) or is_being_deleted(pod)
         if states.is_running(pod) and not (uid in self._started or has_stopped):
             self._started.add(uid)
             if not is_array:

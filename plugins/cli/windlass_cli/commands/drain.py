@@ -8,6 +8,7 @@ from functools import partial
 import click
 
 from windlass import ApiError, ForbiddenError, Obj, WindlassError
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import NODES, PERSISTENTVOLUMES, PODS
 from windlass.cli.terminal import escaped
 from windlass.cli.toolkit.command import dry_run_option, report
@@ -21,7 +22,6 @@ from windlass_cli.evictions import (
     UNMANAGED,
     Evictions,
     Guard,
-    name_of,
     sort_pods,
     unsent_error,
 )
@@ -68,7 +68,7 @@ def drain(  # noqa: PLR0913 - one per option
         evictable = _check_guards(scope, node, pods, {guard for guard, is_given in given.items() if is_given})
         _warn_of_local_volumes(scope, node, evictable)
         for pod in evictable:
-            click.echo(f"evicting pod {name_of(pod)}{' (dry run)' if dry_run else ''}")
+            click.echo(f"evicting pod {key_of(pod)}{' (dry run)' if dry_run else ''}")
         if not dry_run:
             scope.run_light(_evictions(node, evictable, grace_period, timeout).run)
         _check_unsent_writes(scope, node, dry_run=dry_run)

@@ -7,11 +7,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from windlass.apimachinery.meta import is_terminal
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.arrays import Counts
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass_scheduler.framework.cache.columns import NodeTable
-from windlass_scheduler.framework.cache.podinfo import PodParser, is_finished, scheduler_name_of
+from windlass_scheduler.framework.cache.podinfo import PodParser, scheduler_name_of
 from windlass_scheduler.framework.metrics import PLUGIN_FAILURES
 from windlass_scheduler.framework.queue import Place, QueuedPod, SchedulingQueue
 
@@ -168,8 +169,8 @@ class ClusterTracker:
         if waits and scheduler_name_of(obj) not in self._scheduler_names:
             self._unserved.add(_uid(obj))
             return
-        if is_finished(obj) or not (node_name or waits):
-            self._drop_waiting(obj, finished=is_finished(obj))
+        if is_terminal(obj) or not (node_name or waits):
+            self._drop_waiting(obj, finished=is_terminal(obj))
             return
         try:
             pod = self._parser.parse(obj)

@@ -9,8 +9,9 @@ from windlass import ApiError, Obj
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.errors import GoneError
+from windlass.objects import is_terminal
 from windlass_compose.commands.target import Target
-from windlass_compose.rollouts.pods import is_finished, state_of, statuses_of
+from windlass_compose.rollouts.pods import state_of, statuses_of
 from windlass_compose.status import KILLED, Container
 
 RETRY_SECONDS = 1.0
@@ -75,4 +76,4 @@ def _exit_code(container: Container, pod: Obj) -> int | None:
     ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated")
     if ended:
         return int(ended["exitCode"])
-    return KILLED if is_finished(pod) else None
+    return KILLED if is_terminal(pod) else None

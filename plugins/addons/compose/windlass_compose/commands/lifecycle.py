@@ -14,7 +14,7 @@ from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.commands import finishing
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, is_terminal
 from windlass_compose.commands import waiting
 from windlass_compose.commands.data_checks import check_not_moved, check_unsaved
 from windlass_compose.commands.docker_holds import until_held
@@ -41,7 +41,6 @@ from windlass_compose.commands.starting import (
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import RUNS_ONCE, services_of
 from windlass_compose.names import object_name
-from windlass_compose.rollouts.pods import is_finished
 from windlass_compose.status import Service
 from windlass_compose.switches import EXIT_CODES, is_created, restarting, stopping
 
@@ -253,7 +252,7 @@ def stop_in_order(target: Target, services: Sequence[Service], timeout_seconds: 
             grace_seconds = service.workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
             deadlines[key] = time.monotonic() + max(grace_seconds, timeout_seconds or 0) + NODE_SECONDS
         time.sleep(waiting.POLL_SECONDS)
-        running = {key for pod in target.objects([PODS]) if not is_finished(pod) for key in services_of(pod)}
+        running = {key for pod in target.objects([PODS]) if not is_terminal(pod) for key in services_of(pod)}
         for key in deadlines.keys() - running:
             report(f"Service {active[key].name} stopped")
             del deadlines[key]

@@ -11,9 +11,10 @@ from dataclasses import dataclass
 from windlass import ApiError, Obj
 from windlass.apis.resources import EVENTS, NODES, PODS
 from windlass.client import Client
+from windlass.objects import is_terminal
 from windlass.plugin.interfaces.pulls import INSPECT_COMMAND
 from windlass_compose.markers import INSPECTION_LABEL
-from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, has_condition, is_finished, state_of, statuses_of
+from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, has_condition, state_of, statuses_of
 
 RESPONSE_SECONDS = 10.0
 """How long a node may take to start. The pull itself has the node's own limits."""
@@ -136,7 +137,7 @@ def result_of(pod: Obj, seconds: float, ready_nodes: Collection[str] = ()) -> In
         return Inspection(node, problem=state.get("message") or state["reason"], has_failed=True)
     if state.get("exitCode") == 0 and state.get("message"):
         return Inspection(node, container["imageID"], json.loads(state["message"]), is_pulled=True)
-    if is_finished(pod) or (container and state.get("reason") != "ContainerCreating"):
+    if is_terminal(pod) or (container and state.get("reason") != "ContainerCreating"):
         problem = status.get("message") or f"node {node} cannot inspect images"
         return Inspection(node, problem=problem, is_pulled=bool(container.get("imageID")))
     for condition in status.get("conditions") or ():

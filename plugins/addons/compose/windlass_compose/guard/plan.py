@@ -5,10 +5,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from windlass import Obj
-from windlass.objects import annotations_of, is_being_deleted, labels_of
+from windlass.objects import annotations_of, is_being_deleted, is_terminal, labels_of
 from windlass_compose.guard.requests import Hold, wanted_holds
 from windlass_compose.markers import DOCKER_VOLUME, IMAGE_IDS, PROJECT_LABEL, pairs_in, services_of
-from windlass_compose.rollouts.pods import is_finished
 from windlass_compose.switches import is_stopped
 from windlass_kinds.objects.docker_volumes import DockerVolumeRequest
 from windlass_kinds.objects.volumes import SELECTED_NODE, fits_node, is_claimed_by
@@ -66,7 +65,7 @@ class HoldPlan:
             if services_of(pod) and pod["spec"].get("nodeName"):
                 self._images.setdefault(key, _image(pod, container))
                 self._nodes[key].add(pod["spec"]["nodeName"])
-            if key not in deployed or not is_finished(pod):
+            if key not in deployed or not is_terminal(pod):
                 self._claims[key].update(_claims(pod, container))
 
     def holds_on(self, node: Obj) -> dict[str, Hold]:

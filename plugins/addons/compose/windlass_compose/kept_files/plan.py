@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from windlass import Obj
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal
 from windlass_compose.kept_files.identity import files_id
-from windlass_compose.rollouts.pods import is_current, is_finished, is_live
+from windlass_compose.rollouts.pods import is_current, is_live
 from windlass_compose.switches import RESTARTED_AT
 from windlass_kinds.objects.kept_files import ReportedLayer, files_id_of, group_of
 
@@ -72,7 +72,7 @@ class FilesPlan:
 
     def unwanted(self, node: str) -> list[ReportedLayer]:
         """Return a node's layers whose service was removed, changed, recreated or scaled down."""
-        unfinished = [pod for pod in self.pods if not is_finished(pod)]
+        unfinished = [pod for pod in self.pods if not is_terminal(pod)]
         in_use = {pod["metadata"]["uid"] for pod in unfinished}
         needed = {*self._wanted, *map(files_id_of, unfinished)}
         idle = (layer for layer in self.layers[node] if layer.files_id and layer.pod_uid not in in_use)

@@ -2,7 +2,7 @@
 
 from windlass import Obj, ObjView
 from windlass.clock import Age
-from windlass.objects import annotations_of, is_being_deleted, is_condition_true, labels_of
+from windlass.objects import annotations_of, is_being_deleted, is_condition_true, is_terminal, labels_of
 from windlass_compose.markers import ATTEMPT, PROJECT_LABEL, REVISION, SERVICE_LABEL
 from windlass_kinds.objects.pods import has_failed_for_good
 
@@ -40,14 +40,9 @@ def is_observed(workload: ObjView) -> bool:
     return bool(workload["kind"] == "Job" or observed == workload["metadata"].get("generation"))
 
 
-def is_finished(pod: ObjView) -> bool:
-    """Return whether a pod's containers have exited for good."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
 def is_live(pod: ObjView) -> bool:
     """Return whether a pod runs or is about to, and will go on."""
-    return not (is_finished(pod) or is_being_deleted(pod))
+    return not (is_terminal(pod) or is_being_deleted(pod))
 
 
 def is_current(pod: ObjView, workload: ObjView) -> bool:

@@ -7,10 +7,10 @@ import hashlib
 from collections.abc import Iterator, Sequence
 
 from windlass import Obj
-from windlass.objects import annotations_of, new_controller_ref
+from windlass.objects import annotations_of, is_terminal, new_controller_ref
 from windlass_compose.markers import GATE, PULLS_FOR
 from windlass_compose.rollouts.dependencies import Obstacle
-from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, is_finished, is_live, state_of, statuses_of
+from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, is_live, state_of, statuses_of
 
 NO_COMMAND = "/this-pod-only-pulls-the-image"
 INHERITED = ("imagePullSecrets", "serviceAccountName", "tolerations")
@@ -70,4 +70,4 @@ def unfinished_pull(pod: Obj) -> Obstacle | None:
     is_pulling = not statuses or any(
         state_of(status, "waiting").get("reason") == "ContainerCreating" for status in statuses
     )
-    return Obstacle(f"waiting for node {node} to pull the new image") if is_pulling and not is_finished(pod) else None
+    return Obstacle(f"waiting for node {node} to pull the new image") if is_pulling and not is_terminal(pod) else None

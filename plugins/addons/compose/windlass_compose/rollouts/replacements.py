@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from windlass import Obj
-from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted
+from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted, is_terminal
 from windlass_compose.markers import FOLLOWS, GATE, REPLACES, REVISION, services_of
 from windlass_compose.rollouts.dependencies import Observed, Obstacle
-from windlass_compose.rollouts.pods import is_current, is_finished, is_live, number_of, service_of
+from windlass_compose.rollouts.pods import is_current, is_live, number_of, service_of
 
 
 def is_superseded(workload: Obj, observed: Observed) -> bool:
@@ -47,7 +47,7 @@ def earlier_runs(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
     services = {*services_of(workload), *annotations_of(workload).get(FOLLOWS, "").split()}
     project_pods = (pod for (owner, _), pods in observed.pods.items() if owner == project for pod in pods)
     for pod in project_pods:
-        if services.intersection(services_of(pod)) and _is_of_another(pod, workload) and not is_finished(pod):
+        if services.intersection(services_of(pod)) and _is_of_another(pod, workload) and not is_terminal(pod):
             yield Obstacle(f"waiting for pod {pod['metadata']['name']} of the previous run to stop")
 
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from windlass import Obj
 from windlass.apis.resources import PODS, SERVICES
-from windlass.objects import annotations_of, is_condition_true, labels_of
+from windlass.objects import annotations_of, is_ready, labels_of
 from windlass_diagnosis import policies
 from windlass_diagnosis.causes import addresses, hosts, metadata, variables
 from windlass_diagnosis.causes.addresses import Address
@@ -141,7 +141,7 @@ async def _no_record(wanted: hosts.ServiceName, service: Obj, settings: Settings
     if pod["spec"].get("subdomain") != wanted.name:
         fix = "Create the StatefulSet again with that `serviceName`."
         return Cause(f'the `serviceName` of pod "{wanted.pod}" is not "{wanted.name}"', fix)
-    if not _is_ready(pod) and not service["spec"].get("publishNotReadyAddresses"):
+    if not is_ready(pod) and not service["spec"].get("publishNotReadyAddresses"):
         fix = "If pods must find each other before they are ready, set `publishNotReadyAddresses: true` in the Service."
         return Cause(f'pod "{wanted.pod}" has no name until it is ready', fix, is_elsewhere=True)
     return None
@@ -160,7 +160,7 @@ async def _through(service: Obj, address: Address, settings: Settings) -> Cause 
     if not spec.get("selector"):
         return None
     pods = await pods_of(service, settings.cluster)
-    ready = next(filter(_is_ready, pods), None)
+    ready = next(filter(is_ready, pods), None)
     if ready is None:
         why_command = f"`windlass why -n {service['metadata']['namespace']}`"
         if not pods:
@@ -238,7 +238,3 @@ async def _limited(address: Address, error: Error, settings: Settings) -> Cause 
         return None
     because = f'it needs "{address.host}", but egress is blocked, as in a drill: {limit.describe()}'
     return Cause(because, policies.LIFT_LIMIT, is_guess=bool(limit.ranges) and not address.is_ip)
-
-
-def _is_ready(pod: Obj) -> bool:
-    return is_condition_true(pod["status"].get("conditions"), "Ready")

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES
-from windlass.objects import annotations_of, is_condition_true
+from windlass.objects import annotations_of, is_ready
 from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
@@ -56,11 +56,11 @@ async def lost_node(claim: Obj, cluster: ClusterReader) -> Problem | None:
         if volume and NOT_RESTORED in annotations_of(volume):  # the new machine may have the name of the lost one
             return _not_restored(volume)
         selected = await cluster.get(NODES, annotations_of(claim).get(SELECTED_NODE, ""))
-        if selected and _is_ready(selected):
+        if selected and is_ready(selected):
             return None
         if volume and node_terms(volume):
             nodes = [node for node in await cluster.find(NODES) if fits_node(volume, node)]
-            return None if any(map(_is_ready, nodes)) else _unreachable(volume, nodes)
+            return None if any(map(is_ready, nodes)) else _unreachable(volume, nodes)
     return None
 
 
@@ -77,10 +77,6 @@ async def has_lost_volume(pod: Obj, cluster: ClusterReader) -> bool:
 async def _volumes_by_name(cluster: ClusterReader) -> dict[str, Obj]:
     """List the volumes, which costs less than a request for each claim."""
     return {volume["metadata"]["name"]: volume for volume in await cluster.find(PERSISTENTVOLUMES)}
-
-
-def _is_ready(node: Obj) -> bool:
-    return is_condition_true(node.get("status", {}).get("conditions"), "Ready")
 
 
 def _not_restored(volume: Obj) -> Problem:

@@ -10,7 +10,7 @@ from windlass import Obj, ObjView, UnavailableError
 from windlass.apis.resources import NAMESPACES, PODS
 from windlass.client import list_pages
 from windlass.clock import parse_rfc3339
-from windlass.objects import LabelSelector
+from windlass.objects import LabelSelector, is_terminal
 from windlass.plugin.apiserver import ServerContext
 from windlass_history.server import origins, records
 from windlass_history.server.recorder import Recorder
@@ -118,7 +118,7 @@ class Queries:
     async def _describe(self, pods: Sequence[ObjView]) -> list[Obj]:
         reader = self._server.reader
         now = self._server.clock.now().timestamp()
-        described = [records.describe(pod, reader, ended=now if records.has_finished(pod) else None) for pod in pods]
+        described = [records.describe(pod, reader, ended=now if is_terminal(pod) else None) for pod in pods]
         return [record | {"deleted": False} for record in await self._database.run(_completed, described)]
 
     async def deleted(self, selection: Selection, start: float = math.inf) -> AsyncGenerator[Obj]:

@@ -11,6 +11,7 @@ import orjson
 from windlass import KindDefinition, ObjView, UnavailableError
 from windlass.apis.resources import PODS
 from windlass.logs import get_logger
+from windlass.objects import is_terminal
 from windlass.plugin.apiserver import ServerContext, Write
 from windlass_history.server import origins, records
 from windlass_history.server.database import Database
@@ -81,7 +82,7 @@ class Recorder:
     def _ending_pod(self, write: Write) -> ObjView | None:
         if write.new is None:
             return write.old
-        is_ending = records.has_finished(write.new) and not records.has_finished(write.old or {})
+        is_ending = is_terminal(write.new) and not is_terminal(write.old or {})
         return records.with_last_states(write.new, write.old or {}) if is_ending else None
 
     @asynccontextmanager
@@ -97,7 +98,7 @@ class Recorder:
         except Exception:
             log.exception("pod_not_recorded", namespace=pod["metadata"]["namespace"], pod=pod["metadata"]["name"])
             return
-        version = FINAL if records.has_finished(pod) else now
+        version = FINAL if is_terminal(pod) else now
         self._enqueue(Entry(Kind.POD, record["uid"], "", version, record["namespace"], now, record))
         if record["node"] and not self._is_failing:  # only a pod that has run is worth the wait for the disk
             with suppress(UnavailableError, TimeoutError):  # `run` retries

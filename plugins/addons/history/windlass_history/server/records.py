@@ -9,7 +9,7 @@ import orjson
 from windlass import Obj, ObjectReader, ObjView
 from windlass.apis.resources import JOBS, NAMESPACES, REPLICASETS, RESOURCECLAIMS
 from windlass.clock import parse_rfc3339, rfc3339_micro
-from windlass.objects import annotations_of, find_condition, is_being_deleted, is_extended, labels_of
+from windlass.objects import annotations_of, find_condition, is_being_deleted, is_extended, is_terminal, labels_of
 from windlass_history.server.origins import owner_of
 from windlass_kinds.objects.devices import WHOLE_DEVICE, device_share
 from windlass_kinds.objects.pods import pod_requests
@@ -28,11 +28,6 @@ DISRUPTIONS = {
     "TerminationByKubelet": "Evicted",
     "DeletionByPodGC": "NodeLost",
 }
-
-
-def has_finished(pod: ObjView) -> bool:
-    """Return whether a pod's phase is final."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
 def with_last_states(pod: ObjView, old: ObjView) -> Obj:
@@ -171,7 +166,7 @@ def _times(pod: ObjView, ended: float | None) -> Obj:
         starts += _seconds([pod["status"].get("startTime")])
     exits = _seconds([state.get("finishedAt") for state in states])
     is_running = any("running" in status.get("state", {}) for status in statuses)
-    if ended is not None and exits and has_finished(pod) and not (is_running or is_being_deleted(pod)):
+    if ended is not None and exits and is_terminal(pod) and not (is_running or is_being_deleted(pod)):
         ended = max(exits)
     created = parse_rfc3339(pod["metadata"]["creationTimestamp"]).timestamp()
     return {"created": created, "started": min(starts, default=None), "finished": ended}
@@ -185,7 +180,7 @@ def _outcome(pod: ObjView, *, has_ended: bool) -> Obj:
     disruption = find_condition(status.get("conditions"), "DisruptionTarget") or {}
     disturbed_by = disruption.get("reason", "") if disruption.get("status") == "True" else ""
     state = status.get("phase", "Pending")
-    if has_ended and (is_being_deleted(pod) or not has_finished(pod) or (disturbed_by and state == "Succeeded")):
+    if has_ended and (is_being_deleted(pod) or not is_terminal(pod) or (disturbed_by and state == "Succeeded")):
         state = "Stopped"
     elif state == "Succeeded":
         exits = [run for run in exits if not run.get("exitCode")]  # sidecars are killed

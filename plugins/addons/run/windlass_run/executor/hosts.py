@@ -17,7 +17,7 @@ from windlass import ApiError, NotFoundError, Obj, Resource, WindlassError
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.commands import connection_of
-from windlass.objects import find_condition, is_being_deleted
+from windlass.objects import find_condition, is_being_deleted, is_terminal
 from windlass_cli.public import Channels, open_channels
 from windlass_images.public import Program
 from windlass_run import manifests, names, states
@@ -116,7 +116,7 @@ class Host:
         job = await self._last(JOBS, label_selector=f"{names.LABEL}={self.name}")
         pod = await self._last(PODS, label_selector=f"{names.LABEL}={self.name}")
         reason = "its Job was cancelled"
-        if pod and (states.has_ended(pod) or is_being_deleted(pod)):
+        if pod and (is_terminal(pod) or is_being_deleted(pod)):
             outcome = states.outcome(pod)
             reason = f"its pod {outcome}" if outcome.code or outcome.reason else "this client was silent for too long"
         elif job and not states.is_finished(job):

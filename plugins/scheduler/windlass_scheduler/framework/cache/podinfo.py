@@ -25,12 +25,6 @@ DEFAULT_NONZERO = {CPU: 100, MEMORY: 200 * 1024 * 1024}
 """kube-scheduler's scoring defaults for containers without requests, so that such pods spread too."""
 
 DEFAULT_SCHEDULER_NAME = "default-scheduler"
-FINISHED_PHASES = frozenset({"Succeeded", "Failed"})
-
-
-def is_finished(pod: Mapping[str, Any]) -> bool:
-    """Return whether the pod has terminated and no longer uses its node's resources."""
-    return pod.get("status", {}).get("phase") in FINISHED_PHASES
 
 
 def scheduler_name_of(pod: Mapping[str, Any]) -> str:

@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from windlass.apimachinery.meta import is_terminal
 from windlass.apis.resources import PODS
 from windlass.client import EventRecorder, InformerFactory
 from windlass.clock import Clock
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
-from windlass_scheduler.framework.cache.podinfo import is_finished, scheduler_name_of
+from windlass_scheduler.framework.cache.podinfo import scheduler_name_of
 from windlass_scheduler.framework.cache.view import TableView
 from windlass_scheduler.framework.loop import Scheduler
 from windlass_scheduler.framework.queue import Place
@@ -99,7 +100,7 @@ def _first_error(error: Exception) -> Exception:
 
 def explain(scheduler: Scheduler, obj: Mapping[str, Any]) -> Explanation:
     """Explain a pod from the scheduler's current table. A bound pod is first removed from the table."""
-    if is_finished(obj):
+    if is_terminal(obj):
         return Explanation("the pod has terminated and is no longer considered for scheduling")
     names = scheduler.profiles.names()
     if scheduler_name_of(obj) not in names:

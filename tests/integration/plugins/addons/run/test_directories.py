@@ -10,6 +10,7 @@ import pytest
 from tests.support.queues import Lab, queue
 from windlass import ConfigError
 from windlass.apis.resources import PODS
+from windlass.objects import is_terminal
 from windlass_images.public import Program
 from windlass_run import capacity, fallback, manifests, names, placement, retention, states
 from windlass_run.admission import RunOutput
@@ -143,7 +144,7 @@ def test_the_cluster_takes_out_a_launcher_that_cannot_work(lab, pods, outputs):
     def fail_checks():
         """A pod can be replaced before its Job is marked, so there may be a second round."""
         for pod in lab.pods():
-            if pod["spec"].get("initContainers") and not states.has_ended(pod):
+            if pod["spec"].get("initContainers") and not is_terminal(pod):
                 arguments = (PODS, pod["metadata"]["name"], patch, lab.namespace)
                 lab.cluster.run(methodcaller("patch", *arguments, subresource="status"))
         lab.wait("r", fallback.reason_of)

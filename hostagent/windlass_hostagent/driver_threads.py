@@ -11,12 +11,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import ParamSpec, TypeVar
 
 from windlass.boundary.threads import SeparatingExecutor
 
-T = TypeVar("T")
-P = ParamSpec("P")
 HUNG_SECONDS = 120.0
 MAX_HUNG = 8
 """The most hung threads for one volume. Otherwise each retry would add one, for as long as its server is down."""
@@ -41,7 +38,7 @@ class AgentExecutor(SeparatingExecutor):
         self._monotonic = monotonic
         self._running: dict[object, tuple[str, float]] = {}
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[T, **P](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Run a function in the pool, or in its own thread. Raises OSError if too many of its volume's hang."""
         volume = _volume.get()
         if not volume:

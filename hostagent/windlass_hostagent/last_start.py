@@ -10,7 +10,6 @@ import socket
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from windlass import ConfigError
 from windlass.clock import SystemClock
@@ -42,7 +41,6 @@ from windlass_hostagent.shutdown.order import Report
 from windlass_hostagent.shutdown.unattended import UnattendedNode
 from windlass_hostlib.leftovers import describe_leftovers
 
-T = TypeVar("T")
 KINDS = {
     "runtimes": ("runtime", "containers"),
     "network_drivers": ("network", "pod interfaces and routes"),
@@ -73,7 +71,7 @@ class LastStart:
             log.warning("cleaning_without_configuration", error=str(error))
             return load_config(None).plugins
 
-    def build(self, kind: str, builder: Callable[[], T]) -> T | None:
+    def build[T](self, kind: str, builder: Callable[[], T]) -> T | None:
         """Return a driver, None when it cannot be built."""
         try:
             return builder()

@@ -5,7 +5,7 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 import orjson
@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from windlass.client.client import Client
     from windlass.client.kubeconfig import Kubeconfig
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True)
 class Connection:
@@ -32,11 +30,11 @@ class Connection:
 
     kubeconfig: Kubeconfig
 
-    def run(self, work: Callable[[Client], Awaitable[T]]) -> T:
+    def run[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Run a coroutine function with a client, and close the client. Its transport is an `HttpTransport`."""
         return _run_in_loop(work, self.kubeconfig.transport)
 
-    def run_light(self, work: Callable[[Client], Awaitable[T]]) -> T:
+    def run_light[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run`, but starts faster, because it does not import aiohttp.
 
         The client has all verbs, watches and `open_channels`, also for several tasks at once. It does not limit the
@@ -48,7 +46,7 @@ class Connection:
             return self.run(work)
         return _run_in_loop(work, lambda: self.kubeconfig.light_transport(LoopWaiter()))
 
-    def run_without_loop(self, work: Callable[[Client], Awaitable[T]]) -> T:
+    def run_without_loop[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run_light`, but does not import asyncio either. `work` may await only the client."""
         from windlass.client.client import Client  # noqa: PLC0415 - `--help` needs none
 

@@ -6,7 +6,7 @@ the object is still its own before it calls a driver, and cancels the call if it
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import ApiError, Clock, ForbiddenError, NotFoundError, Obj
 from windlass.aio import first
@@ -18,7 +18,6 @@ from windlass_hostagent.volume_calls import VolumeCalls
 from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE
 from windlass_kinds.rules.remote_volumes import has_remote_data, is_snapshot_content
 
-T = TypeVar("T")
 CONFIRM_SECONDS = 5.0
 UNCONFIRMED_SECONDS = 20.0
 RETRY_SECONDS = 1.0
@@ -32,12 +31,12 @@ class OwnedCalls:
         self._clock = clock
         self.contexts = VolumeCalls(client)
 
-    async def call(self, obj: Obj, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    async def call[T](self, obj: Obj, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Call a driver with an object's Secret. Raises VolumeDriverError and ApiError."""
         with await self.contexts.current(obj):
             return await self.while_owning(obj, work)
 
-    async def while_owning(self, obj: Obj | None, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    async def while_owning[T](self, obj: Obj | None, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Call a driver. Raises VolumeDriverError, and UnknownOutcomeError if the object may have another node."""
         if obj is None or not has_remote_data(obj):
             return await call_driver(work(), PROVISION_SECONDS)

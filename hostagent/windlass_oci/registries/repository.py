@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import IO, TypeVar
+from typing import IO
 
 from aiohttp import ClientResponse
 from yarl import URL
@@ -43,7 +43,6 @@ from windlass_oci.registries.session import Session
 from windlass_oci.registries.settings import Endpoint
 from windlass_oci.registries.transport import Network, Transport, read_at_most
 
-T = TypeVar("T")
 RETRY_SECONDS = (1, 2, 4, 8)
 MAX_WAIT_SECONDS = 60
 """A longer Retry-After fails the pull, because other pulls wait for its turn. The agent's back-off takes over."""
@@ -182,7 +181,7 @@ class Repository:
         url = (self._url / kind / name).with_query(self._query)
         return self._session.request(method, url, headers, is_verified=kind == "blobs")
 
-    async def _retrying(self, attempt: Callable[[], Awaitable[T]], progress: Callable[[], int] = int) -> T:
+    async def _retrying[T](self, attempt: Callable[[], Awaitable[T]], progress: Callable[[], int] = int) -> T:
         """Repeat an attempt after transient failures.
 
         One that gets further than all before it starts the count again.
@@ -205,7 +204,7 @@ class Repository:
                 log.info("image_request_retried", repository=str(self._url), seconds=seconds, error=str(error))
                 await self._clock.sleep(seconds)
 
-    async def _attempt(self, attempt: Callable[[], Awaitable[T]]) -> T:
+    async def _attempt[T](self, attempt: Callable[[], Awaitable[T]]) -> T:
         try:
             result = await attempt()
         except UnreachableError as error:

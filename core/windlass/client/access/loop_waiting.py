@@ -4,11 +4,9 @@ import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
 
 from windlass.client.access.waiting import Waiter
 
-T = TypeVar("T")
 MAX_HANDSHAKES = 4
 
 
@@ -38,7 +36,7 @@ class LoopWaiter(Waiter):
             unwatch(descriptor)
             self._events.pop(key).set()
 
-    async def call(self, function: Callable[[], T], discard: Callable[[T], None] | None = None) -> T:
+    async def call[T](self, function: Callable[[], T], discard: Callable[[T], None] | None = None) -> T:
         """Call a function in a thread. Unlike with `asyncio.to_thread`, Ctrl-C does not wait for it to return."""
         outcome: Future[T] = Future()
         outcome.set_running_or_notify_cancel()

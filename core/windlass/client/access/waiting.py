@@ -9,11 +9,8 @@ import select
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
-from typing import TypeVar
 
 from windlass.clock import SystemClock
-
-T = TypeVar("T")
 
 
 def complete[T](work: Awaitable[T]) -> T:
@@ -50,7 +47,7 @@ class Waiter:
         if not poller.poll(None if timeout_seconds is None else min(max(timeout_seconds, 0) * 1000, 2**31 - 1)):
             raise TimeoutError("timed out")
 
-    async def call(self, function: Callable[[], T], discard: Callable[[T], None] | None = None) -> T:  # noqa: ARG002
+    async def call[T](self, function: Callable[[], T], discard: Callable[[T], None] | None = None) -> T:  # noqa: ARG002
         """Return the result of a function that blocks. `discard` gets it instead if the caller has been cancelled."""
         return function()
 

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import Clock, RuntimeDriverError
 from windlass.aio import every, first, wait_event, within
@@ -18,7 +18,6 @@ from windlass_hostagent.pods.extra_runtimes.errors import RuntimeUnavailableErro
 from windlass_hostagent.pods.features import UNREPORTED
 from windlass_hostagent.pods.runtime_router import features_of
 
-T = TypeVar("T")
 CHECK_SECONDS = 10.0
 RETRY_SECONDS = 2.0
 MAX_RETRY_SECONDS = 30.0
@@ -79,7 +78,7 @@ class ExtraRuntime:
         """Call a method that is safe to cancel. Raises RuntimeUnavailableError."""
         return await self._limited(method, partial(getattr(self.driver, method), *arguments), seconds)
 
-    async def _limited(self, method: str, work: Callable[[], Awaitable[T]], seconds: float) -> T:
+    async def _limited[T](self, method: str, work: Callable[[], Awaitable[T]], seconds: float) -> T:
         try:
             return await within(self._clock, seconds, work())
         except RuntimeUnavailableError:

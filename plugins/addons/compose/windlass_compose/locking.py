@@ -13,7 +13,7 @@ import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import Self, TypeVar
+from typing import Self
 
 import click
 
@@ -24,7 +24,6 @@ from windlass.commands import Scope, connection_of
 from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.names import object_name
 
-T = TypeVar("T")
 RENEW_SECONDS = 3.0
 EXPIRY_SECONDS = 15.0
 """How long the Lease of a killed command lasts. The next command measures it, because clocks differ."""
@@ -67,7 +66,7 @@ class ProjectLock:
             self._report_denial(error)
         return not self._is_denied
 
-    async def convert(self, client: Client, convert: Callable[[], Awaitable[T]]) -> T:
+    async def convert[T](self, client: Client, convert: Callable[[], Awaitable[T]]) -> T:
         """Acquire the lock, and return a conversion during which no other command has changed the project."""
         while True:
             was_held = await self.acquire(client)

@@ -8,7 +8,7 @@ import asyncio
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 import orjson
 
@@ -20,7 +20,6 @@ from windlass.errors import BadRequestError
 from windlass.typed import ObjectT
 from windlass_kinds.objects.firewalls import NodeFirewalls
 
-T = TypeVar("T")
 MAX_LOOKUPS = 1000
 MAX_NODE_REQUESTS = {"log": 25, "sockets": 50, "glance": 10, "history": 25}
 NODE_REQUEST_SECONDS = 3.0
@@ -197,7 +196,7 @@ class ClusterReader:
             return None
         return [Socket(entry["address"], entry["port"]) for entry in orjson.loads(body)["listening"]]
 
-    async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
+    async def once[T](self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
         """Return the result of `read`, which is called once for each key. Raises UnreadableError."""
         if key in self._failures:
             raise self.skip(*self._failures[key])

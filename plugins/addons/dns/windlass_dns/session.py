@@ -4,7 +4,6 @@ import asyncio
 import base64
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
-from typing import TypeVar
 from urllib.parse import quote, quote_plus
 
 from windlass import Clock, DriverRegistration, NotFoundError, ObjView
@@ -17,7 +16,6 @@ from windlass_dns.ownership import describe
 from windlass_dns.provider import DnsProvider, ProviderError, Record, Zone
 from windlass_dns.zones import domain_of
 
-T = TypeVar("T")
 CALL_SECONDS = 120.0
 MAX_RETRY_AFTER_SECONDS = 3600.0
 MAX_ERROR_CHARS = 400
@@ -98,7 +96,7 @@ class Session:
         except ValueError:
             raise ProviderError(f"the Secret {SECRET_NAMESPACE}/{name} has a value that is not UTF-8 text") from None
 
-    async def _call(self, work: Callable[[], T]) -> T:
+    async def _call[T](self, work: Callable[[], T]) -> T:
         try:
             return await within(self._clock, CALL_SECONDS, asyncio.to_thread(_contained, work))
         except ProviderError as error:

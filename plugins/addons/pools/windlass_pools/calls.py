@@ -4,7 +4,6 @@ import asyncio
 import base64
 import copy
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 from windlass import NotFoundError, ObjView, WindlassError
 from windlass.aio import contained
@@ -13,7 +12,6 @@ from windlass.client import Client
 from windlass_pools.names import SECRET_NAMESPACE
 from windlass_pools.provider import Provider, ProviderContext, ProviderRegistration
 
-T = TypeVar("T")
 Registrations = Callable[[], Sequence[ProviderRegistration]]
 UNUSABLE = "spec.provider cannot be used: "
 """Begins the error of a provider that was never called, because its name, settings or Secret are wrong."""
@@ -34,7 +32,7 @@ class ProviderCalls:
         self._registrations = registrations
         self._built: tuple[ProviderContext, Provider] | None = None
 
-    async def call(self, pool: ObjView, cluster: str, method: Callable[[Provider], T], hidden: str = "") -> T:
+    async def call[T](self, pool: ObjView, cluster: str, method: Callable[[Provider], T], hidden: str = "") -> T:
         """Return `method(provider)`. Raises WindlassError, whose text lacks the credentials and `hidden`."""
         spec = pool["spec"]["provider"]
         credentials = await self._read_credentials(spec.get("secretName", ""))

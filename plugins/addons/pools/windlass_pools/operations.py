@@ -3,12 +3,10 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 from windlass import Clock, WindlassError
 from windlass.backoff import doubled
 
-T = TypeVar("T")
 FIRST_RETRY_SECONDS = 10.0
 MAX_RETRY_SECONDS = 1800.0
 
@@ -42,20 +40,20 @@ class Operations:
         self._clock = clock
         self._wake = wake
 
-    def start(self, work: Callable[[], Awaitable[T]], previous: Operation[T] | None = None) -> Operation[T]:
+    def start[T](self, work: Callable[[], Awaitable[T]], previous: Operation[T] | None = None) -> Operation[T]:
         """Return the operation that will get the result."""
         operation = Operation[T](self._clock.monotonic(), previous.failures if previous else 0)
         self._group.create_task(self._run(operation, work))
         return operation
 
-    def is_due(self, previous: Operation[T] | None, seconds: float, most: float) -> bool:
+    def is_due[T](self, previous: Operation[T] | None, seconds: float, most: float) -> bool:
         """Return whether to repeat a call: `seconds` after a success, and with a back-off up to `most` otherwise."""
         if previous is None:
             return True
         pause = backoff_seconds(previous.failures, most) if previous.error else seconds
         return previous.ended is not None and self._clock.monotonic() >= previous.ended + pause
 
-    async def _run(self, operation: Operation[T], work: Callable[[], Awaitable[T]]) -> None:
+    async def _run[T](self, operation: Operation[T], work: Callable[[], Awaitable[T]]) -> None:
         try:
             operation.result = await work()
             operation.failures = 0

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import ApiError, Clock, Obj, Resource
 from windlass.aio import each
@@ -32,7 +32,6 @@ from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
 from windlass_kinds.objects.workloads import METRIC_SOURCE_FIELDS
 
 Part = Mapping[str, Any]
-T = TypeVar("T")
 POD_METRICS = Resource("metrics.k8s.io", "v1beta1", "pods")
 SOURCE_TIMEOUT_SECONDS = 10.0
 SAMPLE_COST = 2
@@ -134,7 +133,7 @@ class MetricReader:
         replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"external metric {query.name}({format_label_selector(query.selector) or 'nil'})", current
 
-    async def _query_sources(self, query: MetricQuery, fetch: Callable[[MetricsSource], Awaitable[T | None]]) -> T:
+    async def _query_sources[T](self, query: MetricQuery, fetch: Callable[[MetricsSource], Awaitable[T | None]]) -> T:
         """Return the first source's result. Raises MetricError if a source fails or none has the metric."""
         for name, source in self._sources.items():
             try:

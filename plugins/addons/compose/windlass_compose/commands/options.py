@@ -1,31 +1,30 @@
 """Short declarations for Compose's many options. Names are separated by spaces."""
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
-F = TypeVar("F", bound=Callable[..., Any])
 PASSES_ARGUMENTS = {"allow_interspersed_args": False}
 """The settings of a command whose options end at the service, since the rest is the container's command line."""
 
 
-def flag(names: str, text: str) -> Callable[[F], F]:
+def flag[F: Callable[..., Any]](names: str, text: str) -> Callable[[F], F]:
     """Add an option without a value."""
     return click.option(*names.split(), is_flag=True, help=text)
 
 
-def value(names: str, metavar: str, text: str, **settings: Any) -> Callable[[F], F]:
+def value[F: Callable[..., Any]](names: str, metavar: str, text: str, **settings: Any) -> Callable[[F], F]:
     """Add an option with a value."""
     return click.option(*names.split(), metavar=metavar, help=text, **settings)
 
 
-def ignored(names: str, *, has_value: bool = False) -> Callable[[F], F]:
+def ignored[F: Callable[..., Any]](names: str, *, has_value: bool = False) -> Callable[[F], F]:
     """Accept options that change nothing here."""
     return click.option(*names.split(), is_flag=not has_value, hidden=True, expose_value=False)
 
 
-def rejected(names: str, advice: str) -> Callable[[F], F]:
+def rejected[F: Callable[..., Any]](names: str, advice: str) -> Callable[[F], F]:
     """Reject options that cannot be obeyed."""
 
     def reject(_context: click.Context, _option: click.Parameter, is_given: bool) -> None:  # noqa: FBT001

@@ -4,7 +4,7 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import parse_qsl
 
 import aiohttp
@@ -15,7 +15,6 @@ from windlass.aio import within
 from windlass.client import Client, Failover, HttpRequest, HttpStream, HttpTransport
 from windlass.errors import BadRequestError, RequestTimeoutError
 
-T = TypeVar("T")
 USER_AGENT = "windlass-dashboard"
 PREFIX = "/cluster"
 REQUEST_HEADERS = ("Accept", "Content-Type")
@@ -68,7 +67,7 @@ class Upstream:
             return response
 
     @asynccontextmanager
-    async def _connect(self, connect: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
+    async def _connect[T](self, connect: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
         async with AsyncExitStack() as stack:
             try:
                 opened = await self._in_time(stack.enter_async_context(connect()))
@@ -78,7 +77,7 @@ class Upstream:
                 opened = await self._in_time(stack.enter_async_context(connect()))
             yield opened
 
-    async def _in_time(self, opening: Coroutine[Any, Any, T]) -> T:
+    async def _in_time[T](self, opening: Coroutine[Any, Any, T]) -> T:
         try:
             return await within(self._clock, RESPONSE_SECONDS, opening)
         except TimeoutError:

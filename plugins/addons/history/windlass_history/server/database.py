@@ -7,14 +7,12 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 from windlass import UnavailableError
 from windlass_history.server.tables import Tables
 from windlass_history.sqlite_file import SqliteFile, is_corruption
 
-P = ParamSpec("P")
-T = TypeVar("T")
 FORMAT = 1
 HUNG_SECONDS = 120
 OPENING_BYTES = 256 << 10
@@ -75,7 +73,7 @@ class Database(SqliteFile):
         async with self._turn:
             await asyncio.to_thread(self._rewrite_header)
 
-    async def run(self, work: Callable[Concatenate[Tables, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run[**P, T](self, work: Callable[Concatenate[Tables, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Call `work` in a transaction, which is on disk when this returns. Raises UnavailableError."""
         async with self._turn:
             return await asyncio.to_thread(self._transact, lambda tables: work(tables, *args, **kwargs))
@@ -94,7 +92,7 @@ class Database(SqliteFile):
             connection.execute(f"PRAGMA user_version = {FORMAT}")
             self._failure = ""
 
-    def _transact(self, work: Callable[[Tables], T]) -> T:
+    def _transact[T](self, work: Callable[[Tables], T]) -> T:
         with self._opened() as connection, connection:
             connection.execute("BEGIN IMMEDIATE")
             return work(Tables(connection, self.path, self._max_bytes))

@@ -12,14 +12,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from windlass_images.building.errors import BuildError
 from windlass_images.building.interpreter import ENVIRONMENT
 from windlass_images.building.layers import Generated
 from windlass_images.building.sources import read_bytes, read_text
 
-T = TypeVar("T")
 PYPROJECT = "pyproject.toml"
 MAIN_MODULES = ("main.py", "app.py")
 SHEBANG = f"#!{ENVIRONMENT}/bin/python\n"
@@ -47,7 +46,7 @@ class Document:
         except tomllib.TOMLDecodeError as error:
             raise BuildError(f"{path} is invalid: {error}") from error
 
-    def get(self, key: str, default: T) -> T:
+    def get[T](self, key: str, default: T) -> T:
         """Return the value of a dotted key. Raises BuildError unless it has the type of `default`."""
         value = self.find(key)
         if value is None:
@@ -186,7 +185,7 @@ class Package:
                     return parent
         return self.directory
 
-    def _field(self, key: str, default: T) -> T:
+    def _field[T](self, key: str, default: T) -> T:
         return self.pyproject.get(f"project.{key}", default) or self.pyproject.get(f"tool.poetry.{key}", default)
 
     @property

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import AlreadyExistsError, ConflictError, NotFoundError, Obj, TooLargeError, UnavailableError
 from windlass.apis.resources import NAMESPACES
@@ -25,7 +25,6 @@ from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
 from windlass_oci.content import Contents, Descriptor
 
-T = TypeVar("T")
 MAX_BLOBS = 1000
 """For one image with all its platforms. A PushedImage lists them."""
 MAX_INDEXED_BYTES = 32 << 20
@@ -56,7 +55,7 @@ class Repositories:
     def _reclaimer(self) -> Reclaimer:
         return Reclaimer(self.server, self.blobs.root)
 
-    async def with_space(self, write: Callable[..., T], *arguments: Any) -> T:
+    async def with_space[T](self, write: Callable[..., T], *arguments: Any) -> T:
         """Make a blocking call that takes space. If there is none, remove unused images, and try again."""
         while True:
             try:

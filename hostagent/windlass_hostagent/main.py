@@ -36,6 +36,7 @@ from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving import oom
 from windlass.serving.api_servers import MEMORY
+from windlass.serving.own_address import outgoing_address
 from windlass_hostagent.agent import HostAgent, NodeSettings
 from windlass_hostagent.deferred_package import defer_package
 from windlass_hostagent.driver_threads import AgentExecutor
@@ -153,16 +154,6 @@ def choose_runtime(name: str) -> str:
     endpoint = os.environ.get("DOCKER_HOST", "")
     found = endpoint or any(Path(path).is_socket() for path in DOCKER_SOCKETS)
     return "docker" if found else "process"
-
-
-def default_node_ip() -> str:
-    """Return the source address of the default route, or the loopback address if there is no such route."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(("192.0.2.1", 9))  # a documentation address: nothing is sent
-        except OSError:
-            return "127.0.0.1"
-        return str(probe.getsockname()[0])
 
 
 def remembered_endpoint(config: AgentConfig) -> str:
@@ -434,7 +425,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
     options = pod_options(config, log_root(plugins) if runtime_name != "hollow" else "")
     settings = NodeSettings(
         node_name=node_name,
-        node_ip=config.node_ip or default_node_ip(),
+        node_ip=config.node_ip or outgoing_address() or "127.0.0.1",
         data_dir=config.data_dir,
         port=config.port,
         port_fallback=config.port_fallback,

@@ -1,7 +1,9 @@
 """Find the address at which pods reach this API server."""
 
 import ipaddress
-import socket
+
+from windlass.serving.own_address import outgoing_address
+from windlass.tls import is_loopback
 
 
 def advertised_address(host: str) -> str:
@@ -13,16 +15,5 @@ def advertised_address(host: str) -> str:
         address = ipaddress.ip_address(host.strip("[]"))
     except ValueError:
         return ""
-    if address.is_loopback:
-        return ""
-    return _outgoing_address() if address.is_unspecified else str(address)
-
-
-def _outgoing_address() -> str:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(("192.0.2.1", 9))  # a documentation address: nothing is sent
-        except OSError:
-            return ""
-        own = str(probe.getsockname()[0])
-    return "" if ipaddress.ip_address(own).is_loopback else own
+    own = outgoing_address() if address.is_unspecified else str(address)
+    return "" if is_loopback(own) else own

@@ -115,14 +115,6 @@ def _entries(address: str) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
         yield from ((link, entry) for entry in link.get("addr_info", ()) if entry.get("local") == address)
 
 
-def outgoing_address() -> str:
-    """Return this machine's IPv4 address on its default route, or '' if it has none."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, suppress(OSError):
-        probe.connect(("192.0.2.1", 9))  # a documentation address: nothing is sent
-        return str(probe.getsockname()[0])
-    return ""
-
-
 def add_node_address(address: str) -> None:
     """Create the link if necessary and add the address. Safe to repeat. Raises ConfigError."""
     if not link_exists(NODE_LINK):

@@ -19,10 +19,10 @@ from windlass.cli.local.processes.records import clean_environment
 from windlass.cli.local.ready import NotReadyError, log_tail, wait_until
 from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs.privileges import Ability, can
+from windlass.serving.own_address import outgoing_address
 from windlass_auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.members import Member, members
 from windlass_cluster.lifecycle.ready import require_served
 from windlass_cluster.processes import ProcessTable
@@ -123,7 +123,7 @@ def remove_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processe
 def ingress_urls(cluster: Cluster, data_dir: DataDir) -> list[str]:
     """Return a pair of URLs for each address of this machine's nodes at which the ingress responds."""
     http, https = _ports(cluster)
-    own = () if cluster.nodes else (LOOPBACK, host_network.outgoing_address())
+    own = () if cluster.nodes else (LOOPBACK, outgoing_address())
     addresses = dict.fromkeys(filter(None, (*own, *(member.ip for member in members(cluster, data_dir)))))
     hosts = [f"[{address}]" if ":" in address else address for address in addresses if _accepts(address, http)]
     http_suffix = "" if http == 80 else f":{http}"

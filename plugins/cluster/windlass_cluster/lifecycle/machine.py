@@ -13,6 +13,7 @@ from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass.serving.own_address import outgoing_address
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import host_network
 
@@ -37,7 +38,7 @@ class Machine:
     @classmethod
     def observe(cls, node: Cluster, *, follows_address: bool | None) -> Self:
         """Describe this machine, which has the node's address or reaches the cluster through a NAT."""
-        address = host_network.outgoing_address() if node.has_private_address else node.node_ip
+        address = outgoing_address() if node.has_private_address else node.node_ip
         mac = ""
         with suppress(ConfigError):  # a simulated node needs no `ip`
             mac = host_network.hardware_address(address)

@@ -18,6 +18,7 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.guard.plan import HoldPlan, docker_name
 from windlass_compose.guard.requests import WANTED_PREFIX, encode, namespaces_of
 from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.rollouts.pods import project_namespace
 from windlass_kinds.objects.volumes import claim_ref
 
 RERUN_SECONDS = 2.0
@@ -41,7 +42,7 @@ class DockerHoldController:
         """The namespaces that have a project."""
         self._loop = KeyedLoop("windlass-compose-docker-holds", context.clock)
         for informer in (*self._workloads, self._pods):
-            self._loop.feed(informer, _namespace_if_ours, optional=True)
+            self._loop.feed(informer, project_namespace, optional=True)
         self._loop.feed(self._claims, self._namespace_if_known, optional=True)
         self._loop.feed(self._volumes, _namespace_of_volume, optional=True)
         self._loop.feed(self._nodes, namespaces_of, optional=True)
@@ -66,7 +67,7 @@ class DockerHoldController:
 
     def _on_job(self, event_type: str, old: Obj | None, _new: Obj | None) -> None:
         if event_type == "DELETED" and old is not None:
-            for namespace in _namespace_if_ours(old):
+            for namespace in project_namespace(old):
                 self._deleted_jobs.setdefault(namespace, []).append((self._clock.monotonic() + RERUN_SECONDS, old))
 
     def _just_deleted(self, namespace: str) -> list[tuple[float, Obj]]:
@@ -104,10 +105,6 @@ class DockerHoldController:
 
 def _ours(informer: Informer, namespace: str) -> list[Obj]:
     return [obj for obj in informer.list(namespace) if PROJECT_LABEL in labels_of(obj)]
-
-
-def _namespace_if_ours(obj: Obj) -> list[str]:
-    return [obj["metadata"]["namespace"]] if PROJECT_LABEL in labels_of(obj) else []
 
 
 def _namespace_of_volume(volume: Obj) -> list[str]:

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 from windlass import Obj
 from windlass.apis.resources import PODS
-from windlass_compose.guard.reports import SECOND_WRITER, SHARED_DATA, consent, is_running, other_writer
+from windlass_compose.guard.reports import SECOND_WRITER, SHARED_DATA, consent, other_writer
+from windlass_compose.rollouts.pods import is_running
 from windlass_diagnosis import Check, Problem
 
 

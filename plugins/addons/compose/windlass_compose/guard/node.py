@@ -22,6 +22,7 @@ from windlass_compose.guard.holds import OWNER_LABEL, Holds
 from windlass_compose.guard.mounts import data_mounts, writes_data
 from windlass_compose.guard.sharing import NODE_LABEL, Sharing, allowed_names
 from windlass_compose.guard.writers import OtherWriters
+from windlass_compose.rollouts.pods import is_running
 from windlass_hostlib.docker import DockerEngine
 from windlass_hostlib.workers import GuardedNode
 
@@ -119,7 +120,7 @@ class NodeGuard:
 
     def _inputs_of(self, pod: Obj) -> tuple[object, ...]:
         """Return the parts of a pod on which its report depends."""
-        return pod["metadata"]["uid"], reports.is_running(pod), allowed_names(pod), reports.other_writer(pod)
+        return pod["metadata"]["uid"], is_running(pod), allowed_names(pod), reports.other_writer(pod)
 
     async def _follow_docker(self) -> None:
         while True:
@@ -190,7 +191,7 @@ class NodeGuard:
         others = await self._writers.running() if pods else []
         unmounted = []
         for pod in pods:
-            containers = pod["spec"]["containers"] if reports.is_running(pod) else []
+            containers = pod["spec"]["containers"] if is_running(pod) else []
             mounts = (mount for container in containers for mount in data_mounts(pod, container))
             if others and not all(self._node.volume_path(pod, mount["name"]) for mount in mounts):
                 unmounted.append(pod["metadata"]["name"])  # a new agent publishes them again

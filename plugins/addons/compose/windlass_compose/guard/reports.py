@@ -3,7 +3,7 @@
 from windlass import Obj
 from windlass.objects import find_condition
 from windlass_compose.markers import SHARES_DATA_WITH
-from windlass_compose.rollouts.pods import state_of, statuses_of
+from windlass_compose.rollouts.pods import is_running, state_of, statuses_of
 
 CONDITION = "compose.windlass.dev/other-writer"
 SECOND_WRITER = "SecondWriter"
@@ -14,11 +14,6 @@ START_BLOCKED = "StartBlocked"
 def consent(names: str) -> str:
     """Return the key with which a service allows other containers to write to its data."""
     return f"`annotations: {{{SHARES_DATA_WITH}: {names}}}`"
-
-
-def is_running(pod: Obj) -> bool:
-    """Return whether a container of a pod runs."""
-    return any(state_of(status, "running") for status in statuses_of(pod))
 
 
 def other_writer(pod: Obj) -> Obj:

@@ -27,7 +27,15 @@ from windlass_compose.markers import (
     WAIT_SECONDS,
     WAITING,
 )
-from windlass_compose.rollouts.pods import PULL_ERRORS, has_condition, is_live, service_of, state_of, statuses_of
+from windlass_compose.rollouts.pods import (
+    PULL_ERRORS,
+    has_condition,
+    is_live,
+    is_running,
+    service_of,
+    state_of,
+    statuses_of,
+)
 from windlass_compose.rollouts.readiness import FIRST_RANDOM_PORT, awaited_ports, open_ports
 from windlass_kinds.objects.workloads import is_gated
 
@@ -68,10 +76,6 @@ def _replaces(workload: Obj, pod: Obj) -> bool:
         annotations_of(spec["template"]).get(key) != annotations_of(pod).get(key) for key in VERSION_ANNOTATIONS
     )
     return is_outdated and (spec.get("strategy") or {}).get("type") == "Recreate" and not spec.get("paused")
-
-
-def _is_running(pod: Obj) -> bool:
-    return any(state_of(status, "running") for status in statuses_of(pod))
 
 
 def _has_stopped(pod: Obj) -> bool:
@@ -138,7 +142,7 @@ class HoldController:
 
     async def _begin_if_due(self, key: str, services: Sequence[Obj], rolling: Sequence[Obj]) -> None:
         """Begin a hold when all running pods terminate or are about to, or continue that of a previous manager."""
-        running = list(filter(_is_running, _members(self._pods, key)))
+        running = list(filter(is_running, _members(self._pods, key)))
         uids = {pod["metadata"]["uid"] for pod in running}
         last = self._holds.get(key)
         are_leaving = all(
@@ -164,12 +168,12 @@ class HoldController:
             return []
         seconds = self._clock.monotonic() - hold.began
         pods = _members(self._pods, key)
-        old = [pod for pod in pods if pod["metadata"]["uid"] in hold.old_pods and _is_running(pod)]
+        old = [pod for pod in pods if pod["metadata"]["uid"] in hold.old_pods and is_running(pod)]
         new = [pod for pod in pods if pod["metadata"]["uid"] not in hold.old_pods and is_live(pod)]
         limit = STALL_SECONDS if any(map(is_live, old)) else HOLD_SECONDS
         if seconds >= limit or hold.ports == set() or (new and all(map(_has_stopped, new))):
             held = []  # the time is up, the old pods had no ports, or the new ones have failed
-        elif old or not new or not all(map(_is_running, new)):
+        elif old or not new or not all(map(is_running, new)):
             held = list(services)
         else:
             held = await self._unserved(services, new, hold.ports, seconds)

@@ -29,6 +29,11 @@ def service_of(obj: ObjView) -> tuple[str, str]:
     return labels.get(PROJECT_LABEL, ""), labels.get(SERVICE_LABEL, "")
 
 
+def is_running(pod: Obj) -> bool:
+    """Return whether a container of a pod runs."""
+    return any(state_of(status, "running") for status in statuses_of(pod))
+
+
 def has_condition(obj: ObjView, condition: str) -> bool:
     """Return whether a condition is true."""
     return is_condition_true((obj.get("status") or {}).get("conditions"), condition)

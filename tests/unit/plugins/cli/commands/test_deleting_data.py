@@ -90,3 +90,10 @@ def test_a_volume_that_the_user_cannot_read_counts_as_lost(monkeypatch):
     monkeypatch.setattr("windlass.cli.data_loss.confirm", lambda _question, details: asked.append(details))
     confirm_loss(Scope(None, ""), [(PERSISTENTVOLUMECLAIMS, "shop", "data")])
     assert asked[0].endswith("shop/data")
+
+
+@pytest.mark.long
+def test_a_claim_that_is_kept_is_not_named(user, delete):
+    user.ok("apply -f data.json")  # which adopts it
+    session = delete("-f data.json --only-created")
+    assert (session.exit_code, QUESTION in session.screen, has_data(user)) == (0, False, True)

@@ -1,8 +1,8 @@
 """Finds the kind that a user means by `po`, `Pod`, `deployments.apps` or `all`."""
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple
 
 from windlass import Obj, Resource, WindlassError
 from windlass.client.messages import path_of
@@ -11,7 +11,8 @@ from windlass.version import missing_kind_hint
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
 
-class Kind(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Kind:
     """A kind in one API version, as discovery describes it."""
 
     resource: Resource

@@ -8,11 +8,9 @@ import asyncio
 import signal
 import types
 from collections.abc import Awaitable, Coroutine, Generator
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass.parts import current_part, has_main_thread
-
-T = TypeVar("T")
 
 
 @types.coroutine
@@ -106,7 +104,7 @@ class Interrupt:
             self._scope.reschedule(0)
         self._is_set = True
 
-    async def run(self, work: Awaitable[T]) -> T | None:
+    async def run[T](self, work: Awaitable[T]) -> T | None:
         """Return the result of the work, or None if it was interrupted."""
         scope = asyncio.timeout_at(0 if self._is_set else None)
         try:

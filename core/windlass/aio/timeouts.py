@@ -3,12 +3,11 @@
 import asyncio
 from collections.abc import Awaitable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass.aio.tasks import first
 from windlass.clock import Clock, housekeeping
 
-T = TypeVar("T")
 JUMP_CHECK_SECONDS = 5.0
 JUMP_SECONDS = 30.0
 
@@ -91,7 +90,7 @@ class SharedTimeout:
         self._expired: set[asyncio.Task[Any]] = set()
         self._timer: asyncio.TimerHandle | None = None
 
-    async def run(self, work: Awaitable[T]) -> T:
+    async def run[T](self, work: Awaitable[T]) -> T:
         """Return the result of the work, or cancel it and raise TimeoutError.
 
         A nested call keeps the outer deadline.

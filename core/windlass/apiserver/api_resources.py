@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import AsyncIterable, Awaitable, Callable, Container, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass.api.http.response import Stream
 from windlass.api.resources.endpoints import RawResource, RawSubresource, Virtual
@@ -24,7 +24,6 @@ SUBRESOURCE_VERBS = ("create", "delete", "get", "update")
 RESOURCE_VERBS = (*SUBRESOURCE_VERBS, "list")
 TIME_SHARE = 0.9
 """A handler's share of the request timeout. Its own timeout must expire first, because that names the plugin."""
-T = TypeVar("T")
 Endpoint = VirtualResource | Subresource
 
 
@@ -34,7 +33,7 @@ class _Guard:
     plugin: str
     seconds: float
 
-    async def call(self, name: str, call: Callable[[], Awaitable[T]]) -> T:
+    async def call[T](self, name: str, call: Callable[[], Awaitable[T]]) -> T:
         return await self.extensions.call(self.plugin, name, call, self.seconds, is_responder=True)
 
     def stream(self, chunks: AsyncIterable[bytes], content_type: str) -> Stream:

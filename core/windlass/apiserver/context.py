@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from prometheus_client import CollectorRegistry
 
@@ -21,8 +21,6 @@ from windlass.registry.registries import Registries
 
 if TYPE_CHECKING:
     from windlass.client import Client, Transport
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -68,7 +66,7 @@ class Server:
 
         return open_peers(self.settings, self.reader)
 
-    def shared(self, build: Callable[[Server], T]) -> T:
+    def shared[T](self, build: Callable[[Server], T]) -> T:
         """Return `build(self)`, which is called once per server."""
         if build not in self._shared:
             self._shared[build] = build(self)

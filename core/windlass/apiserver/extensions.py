@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache, partial
 from types import MethodType, SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 
 import falcon
 import falcon.asgi
@@ -42,7 +42,6 @@ UNSUPPORTED = {
     "on_websocket": "stream with resp.sse or resp.stream instead",
 }
 HTTP_ERRORS = Errors(expected=(ApiError, falcon.HTTPError, falcon.HTTPStatus))
-T = TypeVar("T")
 Call = Callable[..., Awaitable[None]]
 Guard = Callable[[Any, PluginCalls], Any]
 log = get_logger(__name__)
@@ -257,7 +256,7 @@ class Extensions:
 
         return Stream(run, content_type, close=getattr(items, "aclose", None), status=status)
 
-    async def call(
+    async def call[T](
         self,
         plugin: str,
         name: str,

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from prometheus_client import Counter
 
@@ -16,7 +16,6 @@ from windlass.boundary.tasks import OnEscape, contain_new_tasks
 from windlass.errors import ApiError, InternalServerError
 from windlass.logs import get_logger
 
-T = TypeVar("T")
 SLOW_SECONDS = 30.0
 PLUGIN_FAILURES = Counter(
     "windlass_plugin_failures", "Plugin calls that raised an exception or timed out.", ["plugin", "hook"]
@@ -212,7 +211,7 @@ class Call:
         log.warning("plugin_call_slow", plugin=boundary.name, hook=self.name, subject=self.subject, reason=reason)
         boundary.failures.add_overdue(self, self.name, self.subject, reason)
 
-    async def within(self, seconds: float | None, work: Awaitable[T], problem: str = "timed out after") -> T:
+    async def within[T](self, seconds: float | None, work: Awaitable[T], problem: str = "timed out after") -> T:
         """Await the plugin's work, and cancel it after `seconds`. Then the call fails, whatever the plugin does."""
         timeout = asyncio.timeout(seconds)
         cause = None

@@ -6,13 +6,10 @@ A thread cannot be cancelled. In a shared pool, a few calls of one plugin that n
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
-from typing import ParamSpec, TypeVar
 
 from windlass.boundary.calls import CURRENT_CALL
 from windlass.parts import CURRENT_PART
 
-P = ParamSpec("P")
-T = TypeVar("T")
 THREADS_PER_PLUGIN = 32
 """The most that asyncio's own pool has, on any machine."""
 
@@ -25,7 +22,7 @@ class SeparatingExecutor(ThreadPoolExecutor):
         super().__init__(max_workers, "asyncio", self._enter_part)
         self._of_plugins: dict[str, ThreadPoolExecutor] = {}
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Run a function in the pool of the plugin that calls."""
         call = CURRENT_CALL.get()
         if call is None:

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.scheme import KindDefinition
@@ -18,8 +18,6 @@ from windlass.plugin.interfaces.authn import Attributes, ObjectReader, UserInfo
 if TYPE_CHECKING:
     from windlass.client.client import Client
     from windlass.client.messages import Transport
-
-T = TypeVar("T")
 
 
 class ServerContext(Protocol):
@@ -49,7 +47,7 @@ class ServerContext(Protocol):
         """Yield transports to the other running API servers, by URL. They have an administrator's permissions."""
         ...
 
-    def shared(self, build: Callable[[Any], T]) -> T:
+    def shared[T](self, build: Callable[[Any], T]) -> T:
         """Return `build(self)`, which is called once per server. This lets registrations share an object."""
         ...
 

@@ -11,7 +11,7 @@ one.
 
 from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from windlass.aio.fairness import offload
 from windlass.api.http.body import read_body
@@ -37,13 +37,12 @@ from windlass.registry.registry import Registry
 
 TEXT = "text/plain; charset=utf-8"
 WRITES = ("create", "update", "delete")
-T = TypeVar("T")
 
 
 class Guard(Protocol):
     """Contains the failures of one plugin's handlers."""
 
-    async def call(self, name: str, call: Callable[[], Awaitable[T]]) -> T:
+    async def call[T](self, name: str, call: Callable[[], Awaitable[T]]) -> T:
         """Return the result of a call within the timeout. An unexpected exception names the plugin."""
         ...
 

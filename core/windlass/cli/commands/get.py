@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -27,7 +27,6 @@ from windlass.cli.toolkit.targets import Target
 if TYPE_CHECKING:
     from windlass.client import Client
 
-T = TypeVar("T")
 FORMATS = ("wide", "yaml", "json", "name", "jsonpath=", "jsonpath-as-json=", "custom-columns=")
 
 
@@ -74,7 +73,7 @@ class Request(NamedTuple):
 
         return printer_for(self.output, no_headers=self.no_headers, show_managed_fields=self.show_managed_fields)
 
-    def in_order(self, items: list[T], object_of: Callable[[T], Obj]) -> list[T]:
+    def in_order[T](self, items: list[T], object_of: Callable[[T], Obj]) -> list[T]:
         """Apply `--sort-by`. Raises WindlassError."""
         if not self.sort_by:
             return items
@@ -82,7 +81,7 @@ class Request(NamedTuple):
 
         return sorted_by(self.sort_by, items, object_of)
 
-    def read_all(self, targets: Sequence[Target], read: Callable[[Target], Iterable[T]]) -> tuple[list[T], bool]:
+    def read_all[T](self, targets: Sequence[Target], read: Callable[[Target], Iterable[T]]) -> tuple[list[T], bool]:
         """Return what `read` finds for the targets, and whether there was no error."""
         found: list[T] = []
 

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cached_property
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 import orjson
 
@@ -17,7 +17,6 @@ from windlass.client.messages import path_of
 if TYPE_CHECKING:
     from windlass.client import Client
 
-T = TypeVar("T")
 PAGE_SIZE = 500
 
 
@@ -87,12 +86,12 @@ class Scope:
         """Return the URL path of a target."""
         return target.kind.path(self.of(target).namespace, target.name, subresource)
 
-    def run(self, work: Callable[[Client], Awaitable[T]]) -> T:
+    def run[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Run a coroutine function with a client. If tasks of a TaskGroup fail, the first error is raised."""
         with _first_error():
             return self.connection.run(work)
 
-    def run_light(self, work: Callable[[Client], Awaitable[T]]) -> T:
+    def run_light[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Like `run`, with the client of `Connection.run_light`, which starts faster."""
         with _first_error():
             return self.connection.run_light(work)

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from windlass.config import PluginsConfig
 from windlass.config.cluster_plugins import extend_path, read_entries
@@ -42,8 +42,6 @@ from windlass.plugin.registration import DriverRegistration
 if TYPE_CHECKING:
     from windlass.client.client import Client
 
-R = TypeVar("R")
-P = ParamSpec("P")
 DriverHook = Callable[[], Sequence[DriverRegistration]]
 
 GROUP = "windlass"
@@ -129,7 +127,7 @@ class PluginManager:
 
     # -- hooks
 
-    def notify(self, hook: Callable[P, None], *_: P.args, **arguments: P.kwargs) -> None:
+    def notify[**P](self, hook: Callable[P, None], *_: P.args, **arguments: P.kwargs) -> None:
         """Call a hook that returns nothing, with keyword arguments. A plugin that raises or hangs becomes `failed`."""
         getattr(self._dispatcher.pm.hook, hook.__name__)(**arguments)
 
@@ -144,11 +142,11 @@ class PluginManager:
         built_in = [module for plugin, module in self._modules.items() if not self.records[plugin].is_third_party]
         return [getattr(module, name) for module in built_in if hasattr(module, name)]
 
-    def note_in_use(self, hook: Callable[[], Sequence[R]], used: Iterable[Owned[R]]) -> None:
+    def note_in_use[R](self, hook: Callable[[], Sequence[R]], used: Iterable[Owned[R]]) -> None:
         """Add registrations to `built` that the caller builds itself."""
         self.built |= {full_name(hook.__name__, label(owned.value)): owned.owner for owned in used}
 
-    def registrations(self, hook: Callable[[], Sequence[R]], *, guarded: bool = True) -> list[Owned[R]]:
+    def registrations[R](self, hook: Callable[[], Sequence[R]], *, guarded: bool = True) -> list[Owned[R]]:
         """Call a `register_*` hook. A plugin that raises, hangs or returns an invalid result becomes `failed`.
 
         Disabled, replaced and overridden registrations are left out. Without `guarded`, third-party ones are returned
@@ -172,7 +170,7 @@ class PluginManager:
         third_party = {index for index, registered in enumerate(found) if registered.owner.is_third_party}
         return select(hook, [registered.value for registered in found], self.config.disabled, third_party)
 
-    def built_in_registrations(self, hook: Callable[[], Sequence[R]]) -> list[R]:
+    def built_in_registrations[R](self, hook: Callable[[], Sequence[R]]) -> list[R]:
         """Return what the loaded built-in plugins register, including what is disabled or replaced."""
         _, origins = self._dispatcher.collect(hook.__name__)
         return [value for value, plugin in origins if not self.records[plugin].is_third_party]
@@ -236,7 +234,7 @@ class PluginManager:
             self._required[group] = by_name
         return self._required.get(group, {})
 
-    def drivers(self, hook: Callable[[], Sequence[R]]) -> dict[str, Owned[R]]:
+    def drivers[R](self, hook: Callable[[], Sequence[R]]) -> dict[str, Owned[R]]:
         """Return a hook's registrations by name. Raises PluginError if two plugins register the same name.
 
         A third-party command that has a reserved name is ignored, without an error.

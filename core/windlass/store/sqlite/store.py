@@ -32,7 +32,6 @@ READ_BYTES = 4 << 20
 POLL_DELAYS_SECONDS = (0.001, 0.002, 0.004, 0.01, 0.02, 0.05)
 """The pauses between polls after a write to the WAL. A commit becomes visible only after its fsync."""
 FALLBACK_POLL_SECONDS = 1.0
-T = TypeVar("T")
 Row = TypeVar("Row", Stored, Change)
 log = get_logger(__name__)
 
@@ -209,10 +208,10 @@ class SqliteStore:
             raise StoreUnavailableError("the SQLite store is not open")
         return self._committer
 
-    async def _in_thread(self, call: Callable[[], T]) -> T:
+    async def _in_thread[T](self, call: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._pool, call)
 
-    async def _read(self, query: Callable[[sqlite3.Connection], T]) -> T:
+    async def _read[T](self, query: Callable[[sqlite3.Connection], T]) -> T:
         reader = self._reader
         if reader is None:
             raise StoreUnavailableError("the SQLite store is not open")

@@ -6,7 +6,7 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from kazoo.hosts import collect_hosts
 from kazoo.security import ACL, OPEN_ACL_UNSAFE, make_digest_acl
@@ -24,7 +24,6 @@ SILENT_CHECKS = 4
 """After this many checks without data from the server, the client disconnects and tries another one."""
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5)
 CLOSE_SECONDS = 1.0
-T = TypeVar("T")
 log = get_logger(__name__)
 
 
@@ -88,7 +87,7 @@ class Connection:
         if self._closed:
             raise StoreUnavailableError("the ZooKeeper store is closed")
 
-    async def across_elections(self, operation: Callable[..., Awaitable[T]], *arguments: Any) -> T:
+    async def across_elections[T](self, operation: Callable[..., Awaitable[T]], *arguments: Any) -> T:
         """Run an operation again if it fails for lack of a connection, and a server responds soon enough.
 
         All servers drop their clients while they elect a leader, which a routine restart causes too. An outage that

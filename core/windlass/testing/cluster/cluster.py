@@ -19,7 +19,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self, TypeVar, overload
+from typing import Any, Self, overload
 
 from windlass.aio.loops import new_event_loop
 from windlass.apimachinery.resource import Resource
@@ -41,7 +41,6 @@ from windlass.testing.cluster.parts import ClusterParts
 from windlass.testing.cluster.serving import listening_socket
 from windlass.testing.cluster.webhooks import WebhookEndpoint, Webhooks
 
-T = TypeVar("T")
 HANG_SECONDS = 60.0
 
 
@@ -146,7 +145,7 @@ class InProcessCluster:
         """
         return Client(load_kubeconfig(self.kubeconfig), user_agent="windlass-testing")
 
-    def run(self, work: Callable[[Client], Awaitable[T]]) -> T:
+    def run[T](self, work: Callable[[Client], Awaitable[T]]) -> T:
         """Run `work(client)` as an administrator in the cluster's event loop, and return its result."""
         parts = self._running()
         if self._loop is None or threading.current_thread() is self._thread:

@@ -8,12 +8,9 @@ import asyncio
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from typing import ParamSpec, TypeVar
 
 from windlass.testing.cluster.idle import SkippingClock
 
-P = ParamSpec("P")
-T = TypeVar("T")
 MAX_STOP_SECONDS = 1.0
 """Time continues after this much real time, because the call may be waiting for the clock or for the test."""
 
@@ -25,7 +22,7 @@ class ClockStoppingExecutor(ThreadPoolExecutor):
         super().__init__(thread_name_prefix="asyncio")
         self._clock = clock
 
-    def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Start a call. Only the loop's own thread may do that."""
         loop = asyncio.get_running_loop()
         future = super().submit(function, *args, **kwargs)

@@ -12,7 +12,7 @@ from concurrent.futures import Executor, ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import NetworkDriverError
 from windlass.aio import shielded
@@ -44,7 +44,6 @@ from windlass_network.netlink import index_of, remove_link, with_netlink
 from windlass_network.wireguard.node import Encryption
 from windlass_network.wireguard.site import Site
 
-T = TypeVar("T")
 THREADS = 4
 REMOVAL_THREADS = 16
 """The kernel waits some 30 ms for RCU when it removes a link. Concurrent removals share that wait."""
@@ -96,7 +95,7 @@ class BridgeDriver:
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="bridge")
         self._removal_pool = ThreadPoolExecutor(REMOVAL_THREADS, thread_name_prefix="bridge-removal")
 
-    async def _run(self, function: Callable[[Any], T], pool: Executor | None = None) -> T:
+    async def _run[T](self, function: Callable[[Any], T], pool: Executor | None = None) -> T:
         # Shielded, so that a thread never outlives its caller's lock or list of sandboxes.
         return await shielded(with_netlink(function, pool or self._pool, self._namespace))
 

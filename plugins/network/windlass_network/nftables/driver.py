@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
@@ -39,7 +39,6 @@ from windlass_network.services.martians import is_within
 from windlass_network.userspace.claims import Place
 from windlass_network.userspace.listeners import Listeners
 
-T = TypeVar("T")
 log = get_logger(__name__)
 
 Frontends = Mapping[ServiceKey, list[Frontend]]
@@ -85,7 +84,7 @@ class NftablesProxy:
         self._lock = asyncio.Lock()
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="nftables")
 
-    async def _run(self, function: Callable[[Any], T]) -> T:
+    async def _run[T](self, function: Callable[[Any], T]) -> T:
         return await with_netlink(function, self._pool, self._nft.namespace)
 
     def _ready(self) -> NodeProxyConfig:

@@ -10,11 +10,10 @@ import socket
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass_hostlib.hostnet.namespaces import entered
 
-T = TypeVar("T")
 NAME = "libnftables.so.1"
 NETLINK_NETFILTER = 12
 FUNCTIONS: dict[str, tuple[Any, tuple[Any, ...]]] = {
@@ -58,7 +57,7 @@ class Session:
         """Close the socket; the next `run` opens another one."""
         await self._call(self._close)
 
-    async def _call(self, function: Callable[[], T]) -> T:
+    async def _call[T](self, function: Callable[[], T]) -> T:
         def work() -> T:
             with entered(self._namespace):
                 return function()

@@ -89,8 +89,8 @@ def make_directories(path: Path, *, mode: int = 0o700) -> None:
 
 @contextmanager
 def descriptor_of(path: Path | str, flags: int = os.O_RDONLY, *, dir_fd: int | None = None) -> Iterator[int]:
-    """Yield a descriptor of a file or directory, and close it afterwards."""
-    descriptor = os.open(path, flags, dir_fd=dir_fd)
+    """Yield a descriptor of a file or directory, and close it afterwards. A new file is private."""
+    descriptor = os.open(path, flags, PRIVATE, dir_fd=dir_fd)
     try:
         yield descriptor
     finally:

@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from windlass import RuntimeDriverError
+from windlass.files import descriptor_of
 from windlass.plugin.hostfs.threads import in_own_thread
 
 RESERVE_BYTES = 64 << 20
@@ -32,13 +33,10 @@ def sync_file_system(directory: Path) -> None:
     cannot open, the nearest parent stands in.
     """
     readable = next(place for place in (directory, *directory.parents) if os.access(place, os.R_OK))
-    descriptor = os.open(readable, os.O_RDONLY | os.O_CLOEXEC)
-    try:
+    with descriptor_of(readable) as descriptor:
         if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
             number = ctypes.get_errno()
             raise OSError(number, os.strerror(number), str(readable))
-    finally:
-        os.close(descriptor)
 
 
 async def sync_daemon(directories: Iterable[str], reason: str) -> None:

@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from windlass.files import descriptor_of
 from windlass.plugin.hostfs.cgroup_files import number_of, read_number, read_text
 from windlass_hostagent.stats.sample import MemorySample, parse_meminfo
 from windlass_hostlib.slice_names import slice_names
@@ -106,9 +107,6 @@ class PodCgroup:
 
 
 def _write(file: Path, value: str) -> None:
-    with suppress(OSError):  # the controller is missing, or the pod has just outgrown the value
-        descriptor = os.open(file, os.O_WRONLY | os.O_TRUNC)
-        try:
-            os.write(descriptor, value.encode())
-        finally:
-            os.close(descriptor)
+    # It fails if the controller is missing, or the pod has just outgrown the value.
+    with suppress(OSError), descriptor_of(file, os.O_WRONLY | os.O_TRUNC) as descriptor:
+        os.write(descriptor, value.encode())

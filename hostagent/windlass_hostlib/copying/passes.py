@@ -9,13 +9,12 @@ import errno
 import os
 import stat
 import time
-from collections.abc import Iterator
 from concurrent.futures import Executor
-from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs.files import descriptor_of
 from windlass_hostlib.copying import content, timestamps
 from windlass_hostlib.copying.rclone import is_rclone_mount
 
@@ -61,16 +60,6 @@ def as_tree(listing: Listing) -> Listing:
 def key_of(found: os.stat_result) -> str:
     """Return an inode's name in the store. It has the type, because inode numbers are reused."""
     return f"{stat.S_IFMT(found.st_mode)}-{found.st_dev}-{found.st_ino}"
-
-
-@contextmanager
-def opened(path: str, flags: int, parent: int | None = None) -> Iterator[int]:
-    """Provide a file descriptor."""
-    descriptor = os.open(path, flags, 0o600, dir_fd=parent)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 def _attributes(path: str) -> dict[str, bytes]:
@@ -153,7 +142,7 @@ class Passes:
         """Read one entry. Return None if the running application has deleted or replaced it."""
         started_ns = time.time_ns()
         try:
-            with opened(name, os.O_PATH | os.O_NOFOLLOW, parent) as pinned:
+            with descriptor_of(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent) as pinned:
                 found = os.fstat(pinned)
                 if key_of(found) == key:
                     return self._read_pinned(pinned, found, started_ns)
@@ -192,8 +181,8 @@ class Passes:
         """Update a file's copy, and return whether it is still settled."""
         key = key_of(found)
         with (
-            opened(path, os.O_RDONLY | os.O_NOATIME) as source,
-            opened(f"{self._store}/{key}", os.O_RDWR | os.O_CREAT) as copy,
+            descriptor_of(path, os.O_RDONLY | os.O_NOATIME) as source,
+            descriptor_of(f"{self._store}/{key}", os.O_RDWR | os.O_CREAT) as copy,
         ):
             is_settled = is_settled and timestamps.protect_mapped_pages(source)
             # A clone waits until the source is on disk.

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from windlass.errors import NetworkDriverError
-from windlass.files import atomic_file, write_atomically
+from windlass.files import atomic_file, descriptor_of, write_atomically
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 MAX_ID_BYTES = 4096
@@ -34,12 +34,9 @@ class FileIpam:
     @contextmanager
     def _locked(self) -> Iterator[None]:
         self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        descriptor = os.open(self._directory / _LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
+        with descriptor_of(self._directory / _LOCK, os.O_RDWR | os.O_CREAT) as descriptor:
             fcntl.flock(descriptor, fcntl.LOCK_EX)
             yield
-        finally:
-            os.close(descriptor)
 
     def _path(self, address: str) -> Path:
         return self._directory / address.replace(":", "-")
@@ -116,11 +113,8 @@ class FileIpam:
 
 
 def _read(path: str) -> str:
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    try:
+    with descriptor_of(path) as descriptor:
         return os.read(descriptor, MAX_ID_BYTES).decode()
-    finally:
-        os.close(descriptor)
 
 
 def choose_address(network: Network, taken: Collection[str], last: str) -> str | None:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from windlass import VolumeDriverError
+from windlass.files import descriptor_of
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.files import make_directories, read_or_empty
 
@@ -119,8 +120,5 @@ def thaw_all(folder: Path) -> None:
 
 
 def _freeze(path: str, request: int) -> None:
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
+    with descriptor_of(path, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
         fcntl.ioctl(descriptor, request, 0)
-    finally:
-        os.close(descriptor)

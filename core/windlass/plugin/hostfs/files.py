@@ -4,6 +4,7 @@ from pathlib import Path
 
 from windlass.files import (
     atomic_file,
+    descriptor_of,
     make_directories,
     short_path,
     staging_directory,
@@ -14,6 +15,7 @@ from windlass.files import (
 
 __all__ = [
     "atomic_file",
+    "descriptor_of",
     "make_directories",
     "read_or_empty",
     "short_path",

@@ -9,6 +9,7 @@ from contextlib import aclosing, suppress
 from pathlib import Path
 
 from windlass import Obj, RuntimeDriverError
+from windlass.files import descriptor_of
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStatus, Mount
 from windlass_hostagent.pods.context import AgentContext
@@ -44,11 +45,8 @@ def prepare_message_log(context: AgentContext, pod: Obj, container: Obj, attempt
     folder = str(attempt_dir(context, pod["metadata"]["uid"], container["name"], attempt))
     os.makedirs(folder, exist_ok=True)  # noqa: PTH103 - a Path's own way takes twice as long
     path = f"{folder}/termination-log"
-    descriptor = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)
-    try:
+    with descriptor_of(path, os.O_CREAT | os.O_WRONLY | os.O_NOFOLLOW) as descriptor:
         os.fchmod(descriptor, 0o666)
-    finally:
-        os.close(descriptor)
     target = posixpath.join("/", container.get("terminationMessagePath") or DEFAULT_PATH)
     return [Mount(path, target, selinux_relabel="private")]
 

@@ -1,13 +1,13 @@
 """The process that carries out a machine's part of a rollout. The supervisor restarts it until it has finished."""
 
 import fcntl
-import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
 from windlass.cli.local.datadir import DataDir
 from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE
 from windlass.config.interpreter import OWN_PYTHON
+from windlass.files import descriptor_of
 from windlass_cluster.processes.table import ProcessTable
 
 HELPER = "rollout"
@@ -38,8 +38,7 @@ def helper_paused(data_dir: DataDir, processes: ProcessTable) -> Iterator[None]:
     with ExitStack() as held:
         # Without the folder, the helper has no work. A command that has the lock keeps it waiting too.
         with suppress(FileNotFoundError, BlockingIOError):
-            descriptor = os.open(data_dir.cluster_plugins.parent, os.O_RDONLY)
-            held.callback(os.close, descriptor)
+            descriptor = held.enter_context(descriptor_of(data_dir.cluster_plugins.parent))
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         try:
             yield

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass import RuntimeDriverError
+from windlass.files import descriptor_of
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount, SandboxConfig
@@ -18,7 +19,7 @@ from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient
 from windlass_runtime.cri.processes import belongs_to
 from windlass_runtime.cri.scratch import OWNER, scratch_container
 from windlass_runtime.cri.selinux import SHARED_LEVEL
-from windlass_runtime.linux.filling import fill, is_unfilled, opened
+from windlass_runtime.linux.filling import fill, is_unfilled
 
 PROGRAM = "/.windlass-pause"
 
@@ -63,9 +64,9 @@ def _write_program(state_dir: Path) -> Path:
 
 
 def _copy(pid: int, container_id: str, mounts: Sequence[Mount]) -> None:
-    with opened(f"/proc/{pid}/root", os.O_PATH | os.O_CLOEXEC) as root:
+    with descriptor_of(f"/proc/{pid}/root", os.O_PATH) as root:
         if not shows_image(root, pid, container_id):
             raise RuntimeDriverError("this runtime does not show an image's files to fill a volume; set `nocopy: true`")
         for mount in mounts:
-            with opened(mount.host_path, os.O_PATH | os.O_CLOEXEC) as volume:
+            with descriptor_of(mount.host_path, os.O_PATH) as volume:
                 fill(root, mount.container_path, volume)

@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass import RuntimeDriverError
+from windlass.files import descriptor_of
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass_runtime.cri.client import CriClient
 from windlass_runtime.cri.filling import PROGRAM, paused_container, shows_image
 from windlass_runtime.ids import digest
-from windlass_runtime.linux.filling import opened
 from windlass_runtime.process.images.copies import copy_tree
 
 RUNTIME_PATHS = (
@@ -40,7 +40,7 @@ async def copy_image(
 
 
 def _copy(pid: int, container_id: str, directory: Path) -> None:
-    with opened(f"/proc/{pid}/root", os.O_PATH | os.O_CLOEXEC) as root:
+    with descriptor_of(f"/proc/{pid}/root", os.O_PATH) as root:
         if not shows_image(root, pid, container_id):
             raise RuntimeDriverError("the pod's runtime handler does not show an image's files; use the default one")
         copy_tree(Path(f"/proc/self/fd/{root}"), directory, RUNTIME_PATHS)

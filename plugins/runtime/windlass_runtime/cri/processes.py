@@ -1,11 +1,11 @@
 """The processes of containers, as the node sees them."""
 
 import asyncio
-import os
 from contextlib import suppress
 
 from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass_runtime.linux import syscalls as sys_
 
 
 async def readable(descriptor: int) -> None:
@@ -30,14 +30,10 @@ def belongs_to(pid: int, container_id: str) -> bool:
 
 async def wait_exit(pid: int, container_id: str, *, send: int = 0) -> bool:
     """Send a signal, if any, and wait until a container's process has exited. Return False if the pid is not its."""
-    with suppress(OSError):
-        process = pidfd_open(pid)
-        try:
-            if belongs_to(pid, container_id):  # after the open, so that the descriptor is of the process checked here
-                if send:
-                    pidfd_send_signal(process, send)
-                await readable(process)
-                return True
-        finally:
-            os.close(process)
+    with suppress(OSError), sys_.closing(pidfd_open(pid)) as process:
+        if belongs_to(pid, container_id):  # after the open, so that the descriptor is of the process checked here
+            if send:
+                pidfd_send_signal(process, send)
+            await readable(process)
+            return True
     return False

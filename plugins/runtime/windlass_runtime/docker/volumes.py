@@ -12,6 +12,7 @@ from pathlib import Path, PurePath
 from typing import Any
 
 from windlass import RuntimeDriverError
+from windlass.files import descriptor_of
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.mounts import mount_points, mounted_kind
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -19,7 +20,7 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
 from windlass_runtime.docker.engine import NotFound
 from windlass_runtime.docker.scratch import Scratch
 from windlass_runtime.docker.sdk import SdkEngine
-from windlass_runtime.linux.filling import UNFINISHED, fill, is_unfilled, opened
+from windlass_runtime.linux.filling import UNFINISHED, fill, is_unfilled
 
 COPY_PREFIX = "filling-"
 
@@ -72,7 +73,7 @@ def _new_copy(state_dir: Path) -> str:
 def _move_in(copy: str, volume: str) -> None:
     """Fill a volume and remove the copy. One thread does both, because a cancellation does not end it."""
     try:
-        with opened(copy, os.O_PATH | os.O_CLOEXEC) as root, opened(volume, os.O_PATH | os.O_CLOEXEC) as target:
+        with descriptor_of(copy, os.O_PATH) as root, descriptor_of(volume, os.O_PATH) as target:
             fill(root, "/files", target)
     finally:
         trees.remove(copy)

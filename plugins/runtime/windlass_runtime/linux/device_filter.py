@@ -79,12 +79,5 @@ def confine(group: Path, rules: Sequence[str]) -> None:
     load = struct.pack(
         "=IIQQIIQII", _PROG_TYPE_CGROUP_DEVICE, len(code) // 8, where(instructions), where(license_name), 0, 0, 0, 0, 0
     )
-    loaded = sys_.bpf(_PROG_LOAD, load)
-    try:
-        directory = os.open(group, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            sys_.bpf(_PROG_ATTACH, struct.pack("=IIII", directory, loaded, _CGROUP_DEVICE, _ALLOW_MULTI))
-        finally:
-            os.close(directory)
-    finally:
-        os.close(loaded)
+    with sys_.closing(sys_.bpf(_PROG_LOAD, load)) as loaded, sys_.opened(group, os.O_DIRECTORY) as directory:
+        sys_.bpf(_PROG_ATTACH, struct.pack("=IIII", directory, loaded, _CGROUP_DEVICE, _ALLOW_MULTI))

@@ -8,10 +8,10 @@ import errno
 import fcntl
 import os
 import stat
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 
 from windlass_runtime.linux import syscalls as sys_
+from windlass_runtime.linux.syscalls import opened
 
 UNFINISHED = ".windlass-filling"
 """Exists during the copy, so that an interrupted one is repeated."""
@@ -19,16 +19,6 @@ PROBE = ".windlass-filling-link"
 CHUNK_BYTES = 1 << 24
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _NEW_FILE = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
-
-
-@contextmanager
-def opened(name: str, flags: int, directory: int | None = None) -> Iterator[int]:
-    """Open a file in a directory for the block."""
-    descriptor = os.open(name, flags, 0o600, dir_fd=directory)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 def is_unfilled(volume: int | str) -> bool:
@@ -46,15 +36,13 @@ def fill(root: int, path: str, volume: int) -> None:
         found = sys_.open_in_root(root, path)
     except FileNotFoundError, NotADirectoryError:
         return
-    try:
+    with sys_.closing(found):
         if not all(stat.S_ISDIR(os.fstat(descriptor).st_mode) for descriptor in (found, volume)):
             return
         with opened(".", _DIRECTORY, found) as source, opened(".", _DIRECTORY, volume) as target:
             fcntl.flock(target, fcntl.LOCK_EX)  # services that share the volume may start together
             if is_unfilled(target):
                 _fill(source, target)
-    finally:
-        os.close(found)
 
 
 def _fill(source: int, target: int) -> None:

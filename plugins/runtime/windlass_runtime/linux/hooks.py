@@ -14,7 +14,6 @@ It gets only its own variables: with the container's, an image could set LD_PREL
 import contextlib
 import json
 import os
-import select
 import signal
 import socket
 from collections.abc import Mapping
@@ -148,7 +147,7 @@ def _run_hook(hook: Mapping[str, Any], state: Mapping[str, Any]) -> None:
         if not hook["stage"].endswith("Container"):  # it would inherit the shim's protection from the OOM killer
             with contextlib.suppress(OSError):
                 Path(f"/proc/{pid}/oom_score_adj").write_text("1000")
-        has_exited = _wait_exit(pid, timeout_seconds)
+        has_exited = sys_.exits_within(pid, timeout_seconds)
         if not has_exited:
             os.killpg(pid, signal.SIGKILL)
         code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
@@ -173,11 +172,3 @@ def _spawn(hook: Mapping[str, Any], stdin: int, output: int) -> int:
     return os.posix_spawn(
         hook["path"], argv, env, file_actions=streams, setpgroup=0, setsigdef=defaults.IGNORED_SIGNALS
     )
-
-
-def _wait_exit(pid: int, timeout_seconds: float) -> bool:
-    descriptor = sys_.pidfd_open(pid)
-    try:
-        return bool(select.select([descriptor], [], [], timeout_seconds)[0])
-    finally:
-        os.close(descriptor)

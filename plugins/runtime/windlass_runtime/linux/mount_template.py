@@ -97,7 +97,6 @@ def _enter_copy(template: int, directory: Path, config: Config) -> tuple[Path, C
 
 
 def _attach(clone: int, path: str) -> None:
-    place = os.open(path, os.O_PATH | os.O_CLOEXEC)
-    sys_.attach_mount(clone, place, path)
-    os.close(place)
+    with sys_.opened(path, os.O_PATH) as place:
+        sys_.attach_mount(clone, place, path)
     os.close(clone)

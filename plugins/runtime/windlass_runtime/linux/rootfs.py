@@ -196,10 +196,8 @@ def _copy_of_image_path(root: int, path: str) -> int:
     """Return a mount for an image's VOLUME. It has the image's files, and stays writable under a read-only root."""
     with sys_.describing(f"cannot create the image's volume {path}"):
         place = open_or_create(root, path, directory=True)
-        try:
+        with sys_.closing(place):
             return sys_.clone_mount(f"/proc/self/fd/{place}")
-        finally:
-            os.close(place)
 
 
 def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set[str]:
@@ -402,11 +400,8 @@ def _create(root: int, parent: int, parts: Sequence[str], *, directory: bool) ->
 def _make_directory(parent: int, name: str) -> None:
     """Create a directory that every user can enter, whatever the umask."""
     os.mkdir(name, 0o755, dir_fd=parent)
-    created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
-    try:
+    with sys_.opened(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, parent) as created:
         os.fchmod(created, os.fstat(created).st_mode | 0o755)
-    finally:
-        os.close(created)
 
 
 def _mask(root: Path) -> None:

@@ -1,11 +1,12 @@
 """The few system calls that Python, or some of its builds, lack. Standard library only: the shim imports this."""
 
-import contextlib
 import ctypes
 import os
 import re
+import select
 import struct
 from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 
 CLONE_NEWNS = 0x00020000
 CLONE_NEWCGROUP = 0x02000000
@@ -92,7 +93,7 @@ def _call(name: str, *arguments: object, what: str = "") -> int:
     return _check(_libc.syscall(ctypes.c_long(number), *arguments), what or name)
 
 
-@contextlib.contextmanager
+@contextmanager
 def describing(failure: str) -> Iterator[None]:
     """Raise an OSError again in the user's terms: `failure`, then the cause."""
     try:
@@ -100,6 +101,20 @@ def describing(failure: str) -> Iterator[None]:
     except OSError as error:
         cause = os.strerror(error.errno).lower() if error.errno else str(error)
         raise OSError(error.errno, f"{failure}: {cause}") from error
+
+
+@contextmanager
+def closing(descriptor: int) -> Iterator[int]:
+    """Close a descriptor after the block."""
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def opened(name: str | os.PathLike[str], flags: int, directory: int | None = None) -> AbstractContextManager[int]:
+    """Open a file in a directory for a block. A new file is private."""
+    return closing(os.open(name, flags, 0o600, dir_fd=directory))
 
 
 def kernel_version() -> tuple[int, ...]:
@@ -117,6 +132,12 @@ def pidfd_send_signal(pidfd: int, number: int) -> None:
     _call("pidfd_send_signal", pidfd, number, None, 0)
 
 
+def exits_within(pid: int, seconds: float) -> bool:
+    """Wait for a process to exit, and return whether it has. It is not reaped."""
+    with closing(pidfd_open(pid)) as process:
+        return bool(select.select([process], [], [], seconds)[0])
+
+
 def memfd_create(name: str) -> int:
     """Return a descriptor of a new file in memory. Raises OSError."""
     return _check(_libc.memfd_create(name.encode(), _MFD_CLOEXEC), "memfd_create")
@@ -129,11 +150,8 @@ def unshare(flags: int) -> None:
 
 def setns(path: str) -> None:
     """Enter the namespace that a path names. Raises OSError."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    try:
+    with opened(path, os.O_RDONLY) as descriptor:
         _check(_libc.setns(descriptor, 0), f"setns {path}")
-    finally:
-        os.close(descriptor)
 
 
 def enter(pidfd: int, flags: int) -> None:

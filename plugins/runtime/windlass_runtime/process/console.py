@@ -15,6 +15,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process import frames
 
 MAX_CLIENTS = 32
@@ -212,19 +213,11 @@ def _flush(client: Client) -> bool:
     return bool(client.pending)
 
 
-def socket_path(directory: Path, descriptor: int) -> str:
-    """Return a short name of a directory's socket: socket names are limited to 107 bytes."""
-    return f"/proc/self/fd/{descriptor}/{directory.name}"
-
-
 def listen(listener: socket.socket, path: Path) -> None:
-    """Listen at a path of any length."""
+    """Listen at a path of any length, although a socket's name is limited to 107 bytes."""
     path.unlink(missing_ok=True)
-    descriptor = os.open(path.parent, os.O_PATH | os.O_CLOEXEC)
-    try:
-        listener.bind(socket_path(path, descriptor))
-    finally:
-        os.close(descriptor)
+    with sys_.opened(path.parent, os.O_PATH) as descriptor:
+        listener.bind(f"/proc/self/fd/{descriptor}/{path.name}")
     path.chmod(0o600)
     listener.listen(MAX_CLIENTS)
     listener.setblocking(False)

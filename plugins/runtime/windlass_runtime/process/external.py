@@ -89,10 +89,9 @@ def _streams_beside_terminal() -> list[int]:
 def _run_to_end(launch: Config, streams: Sequence[int], enter: Callable[[], None]) -> None:
     """Run the command until it exits. Raises OSError with its stderr."""
     program = launch["command"][0]
-    stderr = os.open(f"/proc/self/fd/{streams[2]}", os.O_RDONLY | os.O_NONBLOCK)
-    try:
+    with sys_.opened(f"/proc/self/fd/{streams[2]}", os.O_RDONLY | os.O_NONBLOCK) as stderr:
         command = fork_child(streams, enter, partial(_execute, launch, None))
-        if not _exits_in_time(command.pid):
+        if not sys_.exits_within(command.pid, START_SECONDS):
             os.killpg(command.pid, signal.SIGKILL)
             raise OSError(f"{program} did not detach within {START_SECONDS:g} s")
         if code := command.wait():
@@ -100,16 +99,6 @@ def _run_to_end(launch: Config, streams: Sequence[int], enter: Callable[[], None
             with contextlib.suppress(BlockingIOError):
                 problem = problem or os.read(stderr, MAX_ERROR_BYTES)
             raise OSError(problem.decode(errors="replace").strip() or f"{program} exited with {code}")
-    finally:
-        os.close(stderr)
-
-
-def _exits_in_time(pid: int) -> bool:
-    descriptor = sys_.pidfd_open(pid)
-    try:
-        return bool(select.select([descriptor], [], [], START_SECONDS)[0])
-    finally:
-        os.close(descriptor)
 
 
 def _adopted_pid(launch: Config, group: str) -> int:

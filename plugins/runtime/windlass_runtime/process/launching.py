@@ -15,6 +15,7 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.daemons import starting_daemon
+from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process import files, monitor
 
 PROGRAM = Path(__file__).with_name("launcher.py")
@@ -37,15 +38,13 @@ async def launch_lock(directory: Path) -> AsyncIterator[int]:
     except FileNotFoundError:
         yield -1
         return
-    try:
+    with sys_.closing(lock):
         while True:
             with contextlib.suppress(BlockingIOError):
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
             await asyncio.sleep(LOCK_POLL_SECONDS)
         yield lock
-    finally:
-        os.close(lock)
 
 
 async def writable(descriptor: int) -> None:

@@ -119,11 +119,8 @@ def _configure_namespaces(config: Config) -> None:
 
 def _join_namespaces(config: Config) -> None:
     """Enter the sandbox's namespaces, and the pid namespace that the container's processes shall be in."""
-    sandbox = sys_.pidfd_open(config["sandbox_pid"])
-    try:
+    with sys_.closing(sys_.pidfd_open(config["sandbox_pid"])) as sandbox:
         sys_.enter(sandbox, sys_.CLONE_NEWNET | sys_.CLONE_NEWIPC | sys_.CLONE_NEWUTS)
-    finally:
-        os.close(sandbox)
     shared = config.get("pid_of") or 0
     if shared:
         target = sys_.pidfd_open(shared)

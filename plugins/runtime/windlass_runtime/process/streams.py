@@ -12,8 +12,8 @@ from pathlib import Path
 
 from windlass import RuntimeDriverError
 from windlass.aio import first
+from windlass.files import short_path
 from windlass_runtime.process import frames
-from windlass_runtime.process.console import socket_path
 from windlass_runtime.process.execs import HANGUP, KILL
 from windlass_runtime.process.files import open_pipes
 from windlass_runtime.process.launching import Launcher, receive, writable
@@ -279,13 +279,9 @@ async def start_attach(directory: Path, lost: Callable[[], int], *, stdin: bool)
     """Connect to a container's shim. Raises RuntimeDriverError when there is none."""
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     connection.setblocking(False)
-    path = directory / "attach.sock"
     try:
-        parent = os.open(directory, os.O_PATH | os.O_CLOEXEC)
-        try:
-            connection.connect(socket_path(path, parent))
-        finally:
-            os.close(parent)
+        with short_path(directory / "attach.sock") as address:
+            connection.connect(address)
     except OSError as error:
         connection.close()
         raise RuntimeDriverError(

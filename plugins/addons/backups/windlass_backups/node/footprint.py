@@ -6,8 +6,9 @@ from dataclasses import astuple, dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs.files import descriptor_of
 from windlass_hostlib.copying.content import data_extents
-from windlass_hostlib.copying.passes import key_of, opened
+from windlass_hostlib.copying.passes import key_of
 
 TAG = "footprint"
 BLOCK_BYTES = 4096
@@ -56,8 +57,8 @@ def measure(directory: Path) -> Footprint:
 
 def _written_bytes(parent: int, name: str, found: os.stat_result) -> int:
     """Estimate what restic writes when it restores a sparse file."""
-    with opened(name, os.O_PATH | os.O_NOFOLLOW, parent) as pinned:
+    with descriptor_of(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent) as pinned:
         if key_of(os.fstat(pinned)) != key_of(found):  # a pod that has just started may have put a device there
             return found.st_size
-        with opened(f"/proc/self/fd/{pinned}", os.O_RDONLY) as file:
+        with descriptor_of(f"/proc/self/fd/{pinned}", os.O_RDONLY) as file:
             return sum(len(extent) + CHUNK_BYTES for extent in data_extents(file, 0, found.st_size))

@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import replace
 from pathlib import Path
 
+from windlass.files import descriptor_of
 from windlass.logs import get_logger
 from windlass_oci.formats.streams import ArchiveError, BoundedReader
 from windlass_runtime.ids import digest
@@ -154,8 +155,7 @@ def _mount_overlay(layers: Sequence[Path], work: Path) -> None:
     with contextlib.ExitStack() as stack:
         names = []
         for layer in layers:
-            descriptor = os.open(layer, os.O_PATH | os.O_CLOEXEC)
-            stack.callback(os.close, descriptor)
+            descriptor = stack.enter_context(descriptor_of(layer, os.O_PATH))
             names.append(f"/proc/self/fd/{descriptor}")
         rootfs.mount_overlay(work / "merged", rootfs.overlay_options(rootfs.lower_of(names), work))
 

@@ -15,6 +15,7 @@ import tempfile
 from pathlib import Path
 from typing import IO
 
+from windlass.files import descriptor_of
 from windlass_oci.disk import check_free_space
 from windlass_oci.formats.streams import PIECE_BYTES, ArchiveError, BoundedReader, as_archive_errors
 from windlass_oci.formats.tars import Entry, TarReader
@@ -126,10 +127,8 @@ class LayerUnpacker:
             child = os.open(name, OPEN_DIRECTORY, dir_fd=parent)
         except FileNotFoundError, NotADirectoryError:
             return
-        try:
+        with sys_.closing(child):
             self._hide_children(child, path)
-        finally:
-            os.close(child)
 
     def _count_copies(self, directory: str) -> None:
         """Count the directories that overlayfs copies up without an entry. A whiteout may still hide them."""
@@ -268,8 +267,7 @@ class LayerUnpacker:
             raise _invalid(entry, "its type is not supported")
 
     def _file(self, entry: Entry, parent: int, name: str) -> None:
-        descriptor = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=parent)
-        try:
+        with descriptor_of(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, dir_fd=parent) as descriptor:
             # Holes count as data, because a copy of the file may fill them.
             self._budget.add(entry.size)
             self.size += entry.size
@@ -281,8 +279,6 @@ class LayerUnpacker:
                 os.lseek(descriptor, offset, os.SEEK_SET)
                 self._copy(entry, descriptor, length)
                 check_free_space(descriptor)
-        finally:
-            os.close(descriptor)
 
     def _copy(self, entry: Entry, descriptor: int, size: int) -> None:
         while size:
@@ -330,26 +326,19 @@ class LayerUnpacker:
             parent = self._open_plain_directory(above)
             if parent is None:  # a later entry has replaced it
                 continue
-            try:
-                with contextlib.suppress(FileNotFoundError):
-                    if stat.S_ISDIR(os.lstat(name, dir_fd=parent).st_mode):
-                        _set_time(parent, name, mtime_ns)
-            finally:
-                os.close(parent)
+            with sys_.closing(parent), contextlib.suppress(FileNotFoundError):
+                if stat.S_ISDIR(os.lstat(name, dir_fd=parent).st_mode):
+                    _set_time(parent, name, mtime_ns)
 
 
 def remove_tree(path: str | Path, parent: int | None = None) -> None:
     """Remove a directory. Raises OSError. `shutil.rmtree` would hold all entries of a directory in memory."""
-    descriptor = os.open(path, OPEN_DIRECTORY, dir_fd=parent)
-    try:
-        with os.scandir(descriptor) as children:
-            for child in children:
-                if child.is_dir(follow_symlinks=False):
-                    remove_tree(child.name, descriptor)
-                else:
-                    os.unlink(child.name, dir_fd=descriptor)
-    finally:
-        os.close(descriptor)
+    with descriptor_of(path, OPEN_DIRECTORY, dir_fd=parent) as descriptor, os.scandir(descriptor) as children:
+        for child in children:
+            if child.is_dir(follow_symlinks=False):
+                remove_tree(child.name, descriptor)
+            else:
+                os.unlink(child.name, dir_fd=descriptor)
     os.rmdir(path, dir_fd=parent)
 
 
@@ -413,11 +402,8 @@ def _set_time(parent: int, name: str, mtime_ns: int) -> None:
 
 def unpack_layer(stream: BoundedReader, target: Path, budget: Budget) -> int:
     """Unpack a layer onto a directory, and return the size of its files. Raises ArchiveError and OSError."""
-    root = os.open(target, OPEN_DIRECTORY)
-    try:
+    with descriptor_of(target, OPEN_DIRECTORY) as root:
         with tempfile.SpooledTemporaryFile(PIECE_BYTES, dir=str(target.parent)) as directory_times:
             unpacker = LayerUnpacker(root, stream, budget, directory_times)
             unpacker.unpack()
         return unpacker.size
-    finally:
-        os.close(root)

@@ -9,6 +9,7 @@ import pytest
 
 from tests.support.backup_caches import DELETING, mounting
 from windlass import Attributes, ForbiddenError, RuntimeDriverError, UserInfo
+from windlass.plugin.hostfs.files import descriptor_of
 from windlass.plugin.interfaces.runtime import ExecResult, ExecTimeoutError
 from windlass.plugin.node_workers import ClaimMount, holder_pod_spec
 from windlass.testing.clock import FakeClock
@@ -19,7 +20,6 @@ from windlass_backups.node.access import TaskAuthorizer
 from windlass_backups.node.commands import MAX_ATTEMPTS, Commands
 from windlass_backups.node.task import Task, TaskError, WithdrawnError
 from windlass_backups.node.worker import Worker
-from windlass_hostlib.copying.passes import opened
 
 NODE = UserInfo("system:node:node1", groups=("system:nodes",))
 
@@ -122,7 +122,7 @@ def test_footprint_counts_a_file_once_and_opens_nothing_that_replaced_it(tmp_pat
     (tmp_path / "link").hardlink_to(tmp_path / "file")
     assert footprint.measure(tmp_path) == footprint.Footprint(4096, 4096, 1)
     (tmp_path / "other").write_text("")
-    with opened(str(tmp_path), os.O_RDONLY) as parent:
+    with descriptor_of(str(tmp_path), os.O_RDONLY) as parent:
         assert footprint._written_bytes(parent, "other", (tmp_path / "file").stat()) == 1
 
 

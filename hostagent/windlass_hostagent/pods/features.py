@@ -9,19 +9,14 @@ from windlass_kinds.rules import declared_features as declared
 
 UNREPORTED = RuntimeFeatures(recursive_readonly_mounts=True)
 """The features of a runtime that reports none: those that its Protocol required before there were optional ones."""
-ALWAYS_DECLARED = (
-    declared.ENV_FILES,
-    declared.HOSTNAME_OVERRIDE,
-    declared.INIT_CONTAINER_RESIZE,
-    declared.POD_LEVEL_RESIZE,
-    declared.RESTART_ALL_CONTAINERS,
-    declared.RESTART_RULES,
-)
+ALWAYS_DECLARED = (declared.INIT_CONTAINER_RESIZE, declared.POD_LEVEL_RESIZE, declared.RESTART_ALL_CONTAINERS)
+REQUIRED_BY_PRECEDING_RELEASE = ("ContainerRestartRules", "EnvFiles", "HostnameOverride")
+"""During an upgrade, a control plane of 0.6.0 keeps pods with such fields from a node that does not declare them."""
 
 
 def declared_features(runtime: RuntimeDriver, *, is_simulated: bool) -> list[str]:
     """Return the Node's `status.declaredFeatures`."""
-    features = list(ALWAYS_DECLARED)
+    features = [*ALWAYS_DECLARED, *REQUIRED_BY_PRECEDING_RELEASE]
     if is_simulated or isinstance(runtime, ImageUnpacking):
         features.append(declared.IMAGE_VOLUME)
     return sorted(features)

@@ -130,17 +130,19 @@ async def test_disabled_plugins_do_not_take_part(cluster):
 
 async def test_a_pod_waits_until_a_node_declares_its_features(cluster, build):
     node = build.node("n0")
-    node["status"]["nodeInfo"] = {"kubeletVersion": "v1.36.0+windlass.0.5.0"}
+    node["status"]["nodeInfo"] = {"kubeletVersion": "v1.36.0+windlass.0.6.0"}
     cluster.nodes.put(node)
     special = build.pod("special")
-    special["spec"]["hostnameOverride"] = "db"
+    special["spec"]["containers"][0]["restartPolicyRules"] = [{"action": "RestartAllContainers"}]
     async with running(cluster) as scheduler:
         cluster.pod("before")
         cluster.pods.put(special)
         cluster.pod("after")
         await settle(scheduler)
         assert [bool(cluster.where(name)) for name in ("before", "special", "after")] == [True, False, True]
-        cluster.nodes.put({**node, "status": {**node["status"], "declaredFeatures": ["HostnameOverride"]}})
+        cluster.nodes.put(
+            {**node, "status": {**node["status"], "declaredFeatures": ["RestartAllContainersOnContainerExits"]}}
+        )
         await settle(scheduler, 2)
         assert cluster.where("special") == "n0"
 

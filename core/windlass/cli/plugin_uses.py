@@ -17,7 +17,7 @@ from windlass.cli.local.output import warn
 from windlass.client.client import Client, list_pages
 from windlass.client.discovery import discover
 from windlass.errors import ApiError, NotFoundError
-from windlass.plugin.reports.comparing import shortened
+from windlass.wording import shortened
 
 CONTROLLERS = ("controllers", "server_controllers")
 WRITERS = (*CONTROLLERS, "admission_plugins", "node_workers")

@@ -16,8 +16,9 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.recall import recorded_options
 from windlass.errors import ApiError, ForbiddenError, NotFoundError, WindlassError
-from windlass.plugin.reports.comparing import compare_reports, describe_failure, is_stale, mark_stale, shortened
+from windlass.plugin.reports.comparing import compare_reports, describe_failure, is_stale, mark_stale
 from windlass.version import describe
+from windlass.wording import shortened
 
 if TYPE_CHECKING:
     from windlass.cli.local.status_report import StatusReport

@@ -16,6 +16,7 @@ from windlass.plugin.interfaces.devices import (
     FallbackOffering,
     NodeLabeling,
 )
+from windlass.wording import shortened
 from windlass_hostagent.devices.calls import CallError, call
 from windlass_hostagent.extensions import Extension
 
@@ -121,9 +122,9 @@ class Inventory:
         for resource, owner in self.owners.items():
             unhealthy = [device for device in self.devices[resource].values() if not device.healthy]
             if unhealthy and owner.name not in failures:
-                names = ", ".join(map(_describe, unhealthy[:MAX_NAMED], [DeviceInfo(""), *unhealthy], strict=False))
-                if len(unhealthy) > MAX_NAMED:
-                    names += f" and {len(unhealthy) - MAX_NAMED} more"
+                names = shortened(
+                    list(map(_describe, unhealthy, [DeviceInfo(""), *unhealthy], strict=False)), MAX_NAMED
+                )
                 found.append(("DevicesUnhealthy", f"These devices of {resource} are not allocated: {names}."))
         return [Degradation(DegradedCondition.RUNTIME, reason, message) for reason, message in found]
 

@@ -8,6 +8,7 @@ from typing import NoReturn
 from windlass import Clock, Obj
 from windlass.aio import every, first
 from windlass.apimachinery.meta import annotations_of, key_of
+from windlass.wording import shortened
 from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, priority_of
 from windlass_hostagent.pods.steps.termination import deletion_grace
 
@@ -81,5 +82,4 @@ async def stop_together(
 def _names(pods: Iterable[Obj]) -> str:
     names = sorted(map(key_of, pods))
     noun = "pod" if len(names) == 1 else "pods"
-    more = f" and {len(names) - SHOWN_PODS} more" if len(names) > SHOWN_PODS else ""
-    return f"{noun} {', '.join(names[:SHOWN_PODS])}{more}"
+    return f"{noun} {shortened(names, SHOWN_PODS)}"

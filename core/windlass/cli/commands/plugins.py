@@ -42,9 +42,9 @@ from windlass.plugin.loading.in_use import read_in_use
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import PluginState
 from windlass.plugin.loading.trials import find_driver_mistakes, find_route_mistakes, with_option_checks
-from windlass.plugin.reports.comparing import shortened
 from windlass.store.interface import Store
 from windlass.version import OWN_DISTRIBUTION, is_core_alone, needs_full_install
+from windlass.wording import shortened
 
 kubeconfig_option = click.option(
     "--kubeconfig", type=FILE, help="Kubeconfig of the cluster.  [default: $KUBECONFIG, then the local cluster]"

@@ -5,8 +5,7 @@ from dataclasses import dataclass
 
 from windlass.apimachinery.types import Obj
 from windlass.apis.windlass.names import AGENT
-
-SHOWN_NAMES = 3
+from windlass.wording import shortened
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,12 +23,6 @@ class Finding:
         """Return one line, which names a few reports for each value. It contains text that nodes wrote."""
         parts = (f"{value} on {shortened(names)}" for value, names in self.values.items())
         return f"{self.subject}{'' if self.is_failure else ' differs'}: {'; '.join(parts)}"
-
-
-def shortened(names: Sequence[str]) -> str:
-    """Return the first few names, and how many others there are."""
-    more = len(names) - SHOWN_NAMES
-    return ", ".join(names[:SHOWN_NAMES]) + (f" and {more} more" if more > 0 else "")
 
 
 def mark_stale(reports: Iterable[Obj], nodes: Iterable[Obj]) -> list[Obj]:

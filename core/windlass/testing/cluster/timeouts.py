@@ -19,6 +19,7 @@ from windlass.errors import WindlassError
 from windlass.logs import redact
 from windlass.testing.cluster.objects import Expectation
 from windlass.testing.cluster.options import ClusterOptions
+from windlass.wording import shortened
 
 MAX_EVENTS = 15
 MAX_NAMES = 10
@@ -88,8 +89,7 @@ def hint_after_failure(connect: Callable[[], Client]) -> str:
 
 
 def _names(names: Sequence[str]) -> str:
-    more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
-    return (", ".join(names[:MAX_NAMES]) or "none") + more
+    return shortened(names, MAX_NAMES) or "none"
 
 
 def _section(title: str, lines: Sequence[str]) -> str:

@@ -23,6 +23,7 @@ from windlass.apimachinery.selectors import parse_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.errors import BadRequestError, ConflictError
 from windlass.objects import annotations_of, labels_of
+from windlass.wording import shortened
 
 PART_OF = "applyset.kubernetes.io/part-of"
 MARK = "windlass.dev/applyset-member"
@@ -143,5 +144,4 @@ def short_hash(*parts: str, length: int) -> str:
 def listed(identities: Collection[Identity]) -> str:
     """Return the first few objects for a message: `Secret shop/password, Node one and 2 more`."""
     names = [f"{kind} {f'{namespace}/{name}'.removeprefix('/')}" for _, kind, namespace, name in identities]
-    more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
-    return ", ".join(names[:MAX_LISTED]) + more
+    return shortened(names, MAX_LISTED)

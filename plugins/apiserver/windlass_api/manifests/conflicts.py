@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 
 from windlass.errors import ApiError, FieldError
+from windlass.wording import shortened
 from windlass_api.manifests.applyset import RECORDS
 
 CAUSE = "FieldManagerConflict"
@@ -58,14 +59,9 @@ def _by_owner(error: ApiError) -> list[tuple[re.Match[str], str]]:
     for message, found in causes.items():
         owner = _OWNER.fullmatch(message)
         if owner:
-            owners.append((owner, _listed(found)))
+            owners.append((owner, shortened([cause.field.removeprefix(".") for cause in found], MAX_LISTED)))
     return owners
 
 
 def _is_of_record(cause: FieldError) -> bool:
     return cause.reason == CAUSE and cause.field.removeprefix(".metadata.labels.") in RECORDS
-
-
-def _listed(causes: list[FieldError]) -> str:
-    more = f" and {len(causes) - MAX_LISTED} more" if len(causes) > MAX_LISTED else ""
-    return ", ".join(cause.field.removeprefix(".") for cause in causes[:MAX_LISTED]) + more

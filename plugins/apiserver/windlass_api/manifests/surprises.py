@@ -1,6 +1,7 @@
 """Warnings for an apply that succeeds, as in Kubernetes, but does not do what the manifest suggests. Pure."""
 
 from windlass.apimachinery.types import Obj
+from windlass.wording import shortened
 from windlass_api.manifests.conflicts import MAX_LISTED
 
 CREATORS = ("windlass-create", "kubectl-create")
@@ -19,9 +20,7 @@ def leftover_key_warnings(declared: Obj, before: Obj, applied: Obj) -> list[str]
     leftovers = sorted(kept - declared_keys - _maintained_keys(applied))
     if not leftovers:
         return []
-    listed = ", ".join(leftovers[:MAX_LISTED])
-    if len(leftovers) > MAX_LISTED:
-        listed += f" and {len(leftovers) - MAX_LISTED} more"
+    listed = shortened(leftovers, MAX_LISTED)
     return [f"it keeps keys that the file does not have: {listed}; to remove them, delete it and apply the file again"]
 
 

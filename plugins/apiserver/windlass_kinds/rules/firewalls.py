@@ -15,6 +15,7 @@ import orjson
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.plugin.interfaces.authn import ObjectReader
+from windlass.wording import shortened
 from windlass_kinds.rules.published_ports import publications, publishes_ports
 
 CLOSED_PORTS = "windlass.dev/closed-ports"
@@ -133,8 +134,7 @@ class NodeFirewalls:
 
 def name_nodes(names: Sequence[str]) -> str:
     """Return a text such as `node a` or `nodes a, b and 3 more`."""
-    rest = f" and {len(names) - MAX_NAMED_NODES} more" if len(names) > MAX_NAMED_NODES else ""
-    return f"{'node' if len(names) == 1 else 'nodes'} {', '.join(names[:MAX_NAMED_NODES])}{rest}"
+    return f"{'node' if len(names) == 1 else 'nodes'} {shortened(names, MAX_NAMED_NODES)}"
 
 
 def quote_commands(commands: Iterable[str]) -> str:

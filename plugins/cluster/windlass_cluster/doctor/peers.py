@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.prerequisites import Finding, Level
+from windlass.wording import shortened
 from windlass_cluster.encryption.host import describe, tunnels_of
 from windlass_hostlib.reachability.detector import DISCARD_PORT, State
 from windlass_hostlib.reachability.verdicts import read_verdicts
@@ -36,5 +37,4 @@ def check_peers(data_dir: DataDir, node: str) -> Iterator[Finding]:
 
 
 def _listed(names: Sequence[str]) -> str:
-    more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
-    return ", ".join(names[:MAX_NAMES]) + more
+    return shortened(names, MAX_NAMES)

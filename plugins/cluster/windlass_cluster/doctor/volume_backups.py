@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from windlass.apimachinery.types import Obj
 from windlass.plugin.interfaces.prerequisites import Finding, Level
+from windlass.wording import shortened
 from windlass_cluster.doctor.problems import MAX_LINES, WHOLE_CLUSTER, describe_problem, listed_problems
 
 BACKUPS_API = "/apis/backup.windlass.dev/v1"
@@ -57,8 +58,7 @@ def check_backups(diagnosis: Obj, claims: Sequence[Obj]) -> Iterator[Finding]:
         missing = bound
         fix = "add a repository with `windlass volumes repository add`"
     if missing:
-        names = ", ".join(f"{claim['namespace']}/{claim['name']}" for claim in missing[:MAX_CLAIMS])
-        rest = f" and {len(missing) - MAX_CLAIMS} more" if len(missing) > MAX_CLAIMS else ""
-        yield Finding(Level.NOTE, "backups", f"these claims have no backup: {names}{rest}", fix)
+        names = shortened([f"{claim['namespace']}/{claim['name']}" for claim in missing], MAX_CLAIMS)
+        yield Finding(Level.NOTE, "backups", f"these claims have no backup: {names}", fix)
     elif notes and len(notes) >= len(bound):  # the number of notes has a limit
         yield Finding(Level.OK, "backups", "every claim has a backup")

@@ -14,6 +14,7 @@ from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
 from windlass.serving.api_servers import MEMORY, remembered_servers
+from windlass.wording import shortened
 from windlass_api.certificates.api_hosts import is_control_plane
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
@@ -86,9 +87,7 @@ def report_clear_text(
     with closing(Api.of(cluster, data_dir)) as api:
         if trusts_network(api):
             return
-    names = ", ".join(list(exposed)[:MAX_NAMED])
-    if len(exposed) > MAX_NAMED:
-        names += f" and {len(exposed) - MAX_NAMED} more"
+    names = shortened(list(exposed), MAX_NAMED)
     noun = "nodes" if len(exposed) > 1 else "node"
     yield (
         f"pods' traffic to and from {noun} {names} crosses another network in clear text: "

@@ -24,6 +24,7 @@ from windlass.store.backup import transfer
 from windlass.store.identity import IDENTITY
 from windlass.store.interface import Store, value_limit
 from windlass.store.zookeeper.url import ENVIRONMENT
+from windlass.wording import shortened
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import start_member
 from windlass_cluster.processes import ProcessTable
@@ -136,7 +137,5 @@ async def _check_sizes(store: Store, limit: int) -> None:
         more = page.more
         after = page.items[-1].key if page.items else after
     if found:
-        listed = ", ".join(found[:MAX_LISTED_OBJECTS])
-        if len(found) > MAX_LISTED_OBJECTS:
-            listed += f" and {len(found) - MAX_LISTED_OBJECTS} more"
+        listed = shortened(found, MAX_LISTED_OBJECTS)
         raise ConfigError(f"ZooKeeper holds objects of up to {limit} bytes; shrink or delete {listed}")

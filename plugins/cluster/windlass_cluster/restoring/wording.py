@@ -7,6 +7,7 @@ import orjson
 
 from windlass.plugin.interfaces.restore import Restore
 from windlass.plugin.interfaces.stored_objects import StoredObjects
+from windlass.wording import shortened
 
 MAX_NAMES = 8
 UNLISTED = ("core/events/", "coordination.k8s.io/leases/", "windlass.dev/")
@@ -56,5 +57,4 @@ def _by_resource(action: str, keys: Iterable[str]) -> Iterator[str]:
             plural, _, name = key.partition("/")[2].partition("/")
             by_plural[plural].append(name.removeprefix("_/"))
     for plural, names in by_plural.items():
-        more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
-        yield f"{action} {plural}: {', '.join(names[:MAX_NAMES])}{more}"
+        yield f"{action} {plural}: {shortened(names, MAX_NAMES)}"

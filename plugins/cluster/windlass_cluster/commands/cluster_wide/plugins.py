@@ -18,7 +18,7 @@ from windlass.cli.options import FILE
 from windlass.cli.plugin_uses import find_unhandled_finalizers
 from windlass.config.text import read_text
 from windlass.errors import ApiError, BadRequestError, ConfigError, PluginError
-from windlass.plugin.reports.comparing import shortened
+from windlass.wording import shortened
 from windlass_cluster.commands.cluster_wide.session import call, follow, is_resumed
 from windlass_cluster.commands.options import connection_options
 from windlass_cluster.resolving.platforms import OLDEST_GLIBC, Platform

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from windlass.apimachinery.types import Obj
-from windlass.plugin.reports.comparing import shortened
+from windlass.wording import shortened
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.rollouts import wire

@@ -3,8 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from windlass.apimachinery.meta import key_of
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
+from windlass.wording import shortened
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 
@@ -42,9 +44,7 @@ def is_accepted(obj: Obj) -> bool:
 
 def name_objects(kind: str, objects: Sequence[Obj]) -> str:
     """Return a text such as `service shop/web, shop/db and 3 more`."""
-    names = ["/".join(filter(None, (obj["metadata"].get("namespace"), obj["metadata"]["name"]))) for obj in objects]
-    named = f"{kind} {', '.join(names[:MAX_NAMED])}"
-    return f"{named} and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else named
+    return f"{kind} {shortened(list(map(key_of, objects)), MAX_NAMED)}"
 
 
 def how_to_accept(kind: str, *objects: Obj) -> str:

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 from windlass import lazy_names
 
 if TYPE_CHECKING:
+    from windlass.aio.descriptors import readable, writable
     from windlass.aio.escapes import contained
     from windlass.aio.fairness import each, offload, offload_if_costly, on_loop, slices, spend
     from windlass.aio.liveness import heartbeat
@@ -24,15 +25,18 @@ __all__ = [
     "offload",
     "offload_if_costly",
     "on_loop",
+    "readable",
     "shielded",
     "slices",
     "spend",
     "stop_signal",
     "wait_event",
     "within",
+    "writable",
     "yield_to_loop",
 ]
 _MODULES = {
+    "descriptors": "readable writable",
     "escapes": "contained",
     "fairness": "each offload offload_if_costly on_loop slices spend",
     "liveness": "heartbeat",

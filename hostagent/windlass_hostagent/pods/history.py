@@ -78,7 +78,7 @@ class PodHistory:
 
     def add_start(self, container_id: str, sandbox_id: str, spec: Obj, attempt: int) -> None:
         """Count a container as running from now on. Call `save` and `sync` before it is started."""
-        started = _attempt(container_id, spec["name"], attempt, spec["image"])
+        started = running_attempt(container_id, spec["name"], attempt, spec["image"])
         self._attempts[container_id] = replace(started, sandbox_id=sandbox_id)
 
     def add(self, containers: Iterable[ContainerStatus]) -> None:
@@ -224,7 +224,7 @@ def _as_lost(lost: ContainerStatus) -> ContainerStatus:
     return replace(lost, state=ContainerState.EXITED, exit_code=KILLED, reason=LOST, message=LOST_MESSAGE, pid=0)
 
 
-def _attempt(container_id: str, name: str, attempt: int, image: str) -> ContainerStatus:
+def running_attempt(container_id: str, name: str, attempt: int, image: str) -> ContainerStatus:
     """Return a running container of which nothing else is known."""
     return ContainerStatus(
         id=container_id,
@@ -256,7 +256,7 @@ def _reported_attempts(entry: Obj) -> Iterator[ContainerStatus]:
         url = details.get("containerID") or newest_url or ""
         container_id = url.rpartition("/")[2] or f"lost-{entry['name']}-{attempt}"
         yield replace(
-            _attempt(container_id, entry["name"], attempt, entry.get("image") or ""),
+            running_attempt(container_id, entry["name"], attempt, entry.get("image") or ""),
             state=ContainerState.EXITED if state.get("terminated") else ContainerState.RUNNING,
             image_id=entry.get("imageID") or "",
             started_at=_seconds(details.get("startedAt")),

@@ -119,6 +119,12 @@ def remove_own_socket(folder: Path) -> None:
     (folder / OWN_SOCKET).unlink(missing_ok=True)
 
 
+def host_paths(spec: ObjView) -> dict[str, Path]:
+    """Return the path of each hostPath volume in a pod spec, by the volume's name. Pure."""
+    volumes = spec.get("volumes") or ()
+    return {volume["name"]: Path(volume["hostPath"]["path"]) for volume in volumes if volume.get("hostPath")}
+
+
 def is_driver_pod(pod: ObjView, root: Path) -> bool:
     """Return whether a pod serves sockets in the directory or mounts volumes there.
 
@@ -131,14 +137,9 @@ def is_driver_pod(pod: ObjView, root: Path) -> bool:
         for mount in container.get("volumeMounts") or ()
         if mount.get("mountPropagation") == "Bidirectional"
     }
-    paths = {
-        volume["name"]: Path(volume["hostPath"]["path"])
-        for volume in spec.get("volumes") or ()
-        if volume.get("hostPath")
-    }
     return any(
         path.is_relative_to(root / part)
-        for name, path in paths.items()
+        for name, path in host_paths(spec).items()
         for part in (("",) if name in propagated else (REGISTRY, PLUGINS))
     )
 

@@ -77,14 +77,18 @@ def address_of(reference: Part, reader: ObjectReader) -> str:
 
 def _endpoints(reader: ObjectReader, namespace: str, service: str, port_name: str) -> Iterator[tuple[str, Part]]:
     for endpoint_slice in reader.list(SLICES, namespace):
-        if labels_of(endpoint_slice).get("kubernetes.io/service-name") != service:
-            continue
-        ports = [
-            port["port"]
-            for port in endpoint_slice.get("ports") or ()
-            if (port.get("name") or "") == port_name and 0 < (port.get("port") or 0) < 65536
-        ]
-        for endpoint in endpoint_slice.get("endpoints") or ():
-            if (endpoint.get("conditions") or {}).get("ready") is not False:
-                host = endpoint["addresses"][0]
-                yield from ((f"[{host}]:{port}" if ":" in host else f"{host}:{port}", endpoint) for port in ports)
+        if labels_of(endpoint_slice).get("kubernetes.io/service-name") == service:
+            yield from ready_endpoints(endpoint_slice, port_name)
+
+
+def ready_endpoints(endpoint_slice: Part, port_name: str) -> Iterator[tuple[str, Part]]:
+    """Yield `HOST:PORT` and the entry of each ready endpoint, if the slice has a valid port of that name. Pure."""
+    ports = [
+        port["port"]
+        for port in endpoint_slice.get("ports") or ()
+        if (port.get("name") or "") == port_name and 0 < (port.get("port") or 0) < 65536
+    ]
+    for endpoint in endpoint_slice.get("endpoints") or ():
+        if (endpoint.get("conditions") or {}).get("ready") is not False:
+            host = endpoint["addresses"][0]
+            yield from ((f"[{host}]:{port}" if ":" in host else f"{host}:{port}", endpoint) for port in ports)

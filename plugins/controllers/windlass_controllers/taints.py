@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.meta import is_ready
-from windlass.apimachinery.names import OUT_OF_SERVICE
+from windlass_kinds.objects.volumes import is_fenced
 
 Taint = Mapping[str, Any]
 NOT_READY = "node.kubernetes.io/not-ready"
@@ -50,5 +50,4 @@ def eviction_seconds(
 
 def is_out_of_service(node: Mapping[str, Any]) -> bool:
     """Return whether an operator has confirmed that an unreachable node is shut down, which frees its volumes."""
-    taints = (node.get("spec") or {}).get("taints") or ()
-    return not is_ready(node) and any(taint["key"] == OUT_OF_SERVICE for taint in taints)
+    return not is_ready(node) and is_fenced(node)

@@ -168,7 +168,7 @@ def remove(path: str) -> None:
     if not os.path.lexists(path):
         return
     if not has_procfs():
-        _remove_unless_mounted(Path(path))
+        remove_unless_mounted(Path(path))
         return
     if not is_free_of_mounts(path):
         mounts.unmount_all(path)
@@ -183,19 +183,18 @@ def remove(path: str) -> None:
         found.unlink()
 
 
-def _remove_unless_mounted(path: Path) -> None:
-    """Remove a tree without a table of mounts.
+def remove_unless_mounted(path: Path) -> None:
+    """Remove a tree without a table of mounts, and so even while one is added. Raises OSError.
 
     `rmdir` fails with EBUSY at a mount point, before anything in it is deleted.
     """
-    if not stat.S_ISDIR(path.lstat().st_mode):
-        path.unlink()
-        return
     try:
         path.rmdir()
+    except NotADirectoryError:
+        path.unlink()
     except OSError as error:
         if error.errno != errno.ENOTEMPTY:
             raise
         for entry in path.iterdir():
-            _remove_unless_mounted(entry)
+            remove_unless_mounted(entry)
         path.rmdir()

@@ -11,6 +11,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from windlass.aio import writable
 from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.caches import bounded_cache
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -147,20 +148,10 @@ async def _handshake(host: str, port: int, timeout_seconds: float) -> None:
             connection.getpeername()
             return
         async with probe_timeout(timeout_seconds):
-            await _wait_writable(connection)
+            await writable(connection.fileno())
         code = connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if code not in (0, errno.ECONNRESET):  # only an established connection can be reset
             raise OSError(code, os.strerror(code))
-
-
-async def _wait_writable(connection: socket.socket) -> None:
-    loop = asyncio.get_running_loop()
-    writable = asyncio.Event()
-    loop.add_writer(connection.fileno(), writable.set)
-    try:
-        await writable.wait()
-    finally:
-        loop.remove_writer(connection.fileno())
 
 
 async def probe_tcp(host: str, port: int, timeout_seconds: float) -> Outcome:

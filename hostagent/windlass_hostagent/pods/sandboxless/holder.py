@@ -1,8 +1,11 @@
 """The lifecycle of a holder pod, which has volumes but no sandbox, address, image or process."""
 
+from dataclasses import replace
+
 from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
-from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
+from windlass.plugin.interfaces.runtime import ContainerStatus
+from windlass_hostagent.pods.history import running_attempt
 from windlass_hostagent.pods.observation import PodObservation
 from windlass_hostagent.pods.plan import PodPlan
 from windlass_hostagent.pods.status.pod import build_status
@@ -11,22 +14,8 @@ from windlass_hostagent.pods.worker import PodWorker
 
 def placeholder(container: Obj, started_at: float) -> ContainerStatus:
     """Return the status of a running container that the runtime does not have."""
-    return ContainerStatus(
-        id="",
-        sandbox_id="",
-        name=container["name"],
-        attempt=0,
-        state=ContainerState.RUNNING,
-        image=container["image"],
-        image_id="",
-        created_at=started_at,
-        started_at=started_at,
-        finished_at=0.0,
-        exit_code=0,
-        reason="",
-        message="",
-        labels={},
-    )
+    running = running_attempt("", container["name"], 0, container["image"])
+    return replace(running, created_at=started_at, started_at=started_at)
 
 
 class HolderWorker(PodWorker):

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from windlass import Obj
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.context import AgentContext, is_newer
 from windlass_hostagent.pods.status.announcer import Announcer
@@ -81,7 +81,7 @@ class StatusReporter:
     @property
     def shows_ready(self) -> bool:
         """Whether the API has the pod as ready."""
-        return is_condition_true((self.pod.get("status") or {}).get("conditions"), "Ready")
+        return is_ready(self.pod)
 
     @contextmanager
     def queued(self) -> Iterator[None]:

@@ -23,6 +23,7 @@ from windlass.plugin.interfaces.volume import VolumeBroker
 from windlass_hostagent.pods.volumes import kubelet_paths
 from windlass_hostagent.pods.volumes.records import SUBPATHS, PodVolume, PodVolumes
 from windlass_hostlib.kubelet import is_driver_pod
+from windlass_hostlib.kubelet.directory import host_paths
 
 MOUNTED_SOURCES = ("downwardAPI", "nfs", "projected", "secret")
 TIMEOUT_SECONDS = 10.0
@@ -53,11 +54,7 @@ class Interest(Enum):
 def interest_of(pod: Obj, kubelet_pods: Path) -> Interest | None:
     """Return how a pod relies on the layout. A CSI driver does not: it is given its paths. Pure."""
     spec = pod["spec"]
-    paths = {
-        volume["name"]: Path(volume["hostPath"]["path"])
-        for volume in spec.get("volumes") or ()
-        if volume.get("hostPath")
-    }
+    paths = host_paths(spec)
     if not paths or is_driver_pod(pod, kubelet_pods.parent):
         return None
     if any(path in (kubelet_pods, kubelet_pods.parent) for path in paths.values()):

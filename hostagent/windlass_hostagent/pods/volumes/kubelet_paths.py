@@ -12,7 +12,6 @@ pod's name for one volume can be the PersistentVolume's name of another. No dire
 plugin, because a kubelet that is installed later would delete the files in it.
 """
 
-import errno
 import os
 from contextlib import suppress
 from itertools import permutations
@@ -21,6 +20,7 @@ from pathlib import Path
 from windlass import VolumeDriverError
 from windlass.libc import checked, libc
 from windlass.plugin.hostfs import mounts, trees
+from windlass.plugin.hostfs.trees import remove_unless_mounted
 from windlass_hostagent.pods.volumes.records import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.subpaths import bind_subpath
 
@@ -168,18 +168,4 @@ def _remove_mount_points(folder: Path) -> None:
     if not folder.is_symlink():  # which `unmount_all` would follow
         mounts.unmount_all(str(folder))
     with suppress(FileNotFoundError):
-        _remove_unless_mounted(folder)
-
-
-def _remove_unless_mounted(path: Path) -> None:
-    """Remove a tree, but never enter a mount: a call that has timed out may still add one. `rmdir` fails at it."""
-    try:
-        path.rmdir()
-    except NotADirectoryError:
-        path.unlink()
-    except OSError as error:
-        if error.errno != errno.ENOTEMPTY:
-            raise
-        for entry in list(path.iterdir()):
-            _remove_unless_mounted(entry)
-        path.rmdir()
+        remove_unless_mounted(folder)  # a call that has timed out may still add a mount

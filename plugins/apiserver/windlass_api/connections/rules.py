@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.errors import BadRequestError, UnavailableError
+from windlass_api.service_address import ready_endpoints
 
 SCHEMES = ("http", "https")
 HOP_BY_HOP = frozenset(
@@ -108,17 +109,10 @@ def service_origins(
         name = found[0].get("name") or ""
     origins = []
     for piece in slices:
-        numbers = [
-            port["port"]
-            for port in piece.get("ports") or ()
-            if (port.get("name") or "") == name and 0 < (port.get("port") or 0) < 65536
-        ]
-        for endpoint in piece.get("endpoints") or ():
+        for authority, endpoint in ready_endpoints(piece, name):
             address = endpoint["addresses"][0]
-            ready = (endpoint.get("conditions") or {}).get("ready") is not False
-            if ready and is_proxyable(address) and is_pod(endpoint.get("targetRef"), address):
-                host = f"[{address}]" if ":" in address else address
-                origins += [f"{target.scheme or 'http'}://{host}:{number}" for number in numbers]
+            if is_proxyable(address) and is_pod(endpoint.get("targetRef"), address):
+                origins.append(f"{target.scheme or 'http'}://{authority}")
     if not origins:
         raise UnavailableError(f'no endpoints available for service "{target.name}"')
     return origins

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import orjson
 
+from windlass.apimachinery.meta import get_condition
 from windlass.apimachinery.types import Obj
 from windlass_cluster.api import Api, error_message
 from windlass_cluster.cluster import Cluster
@@ -33,8 +34,7 @@ def describe_node(state: Obj, cluster: Cluster) -> str:
 
 
 def _problem(node: Obj) -> str:
-    conditions = node.get("status", {}).get("conditions") or ()
-    ready: Obj = next((condition for condition in conditions if condition["type"] == "Ready"), {})
+    ready = get_condition(node, "Ready") or {}
     if ready.get("status") == "True":
         return ""
     reason = ": ".join(filter(None, (ready.get("reason"), ready.get("message")))) or "it has not reported its status"

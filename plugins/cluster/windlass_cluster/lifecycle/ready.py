@@ -6,6 +6,7 @@ from typing import Any
 
 import orjson
 
+from windlass.apimachinery.meta import get_condition
 from windlass.cli.local.api import REPORTS
 from windlass.cli.local.output import progress, warn
 from windlass.cli.local.ready import (
@@ -154,5 +155,4 @@ def require_served(api: Api, path: str, consequence: str, plugin: str) -> None:
 
 def _readiness(api: Api, node: str) -> dict[str, Any]:
     """Return a Node's condition Ready, {} when there is none."""
-    conditions = api.get(f"/api/v1/nodes/{node}").get("status", {}).get("conditions", [])
-    return next((condition for condition in conditions if condition["type"] == "Ready"), {})
+    return dict(get_condition(api.get(f"/api/v1/nodes/{node}"), "Ready") or {})

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from windlass import Clock
-from windlass.aio import first
+from windlass.aio import first, readable
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.descriptors import P_PIDFD, pidfd_open
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
@@ -72,15 +72,11 @@ async def _exit_of(pid: int) -> None:
         handle = pidfd_open(pid)
     except ProcessLookupError:
         return
-    loop = asyncio.get_running_loop()
-    exited = asyncio.Event()
-    loop.add_reader(handle, exited.set)
     try:
-        await exited.wait()
+        await readable(handle)
         with suppress(ChildProcessError):
             os.waitid(P_PIDFD, handle, os.WEXITED)  # noqa: ASYNC222 - it has exited
     finally:
-        loop.remove_reader(handle)
         os.close(handle)
 
 

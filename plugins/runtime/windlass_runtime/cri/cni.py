@@ -17,9 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from windlass import NetworkDriverError, RuntimeDriverError
-from windlass.aio import first
+from windlass.aio import first, readable
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_runtime.cri.processes import readable
 
 NAME = "windlass"
 PLACEHOLDER_IP = "127.0.0.1"

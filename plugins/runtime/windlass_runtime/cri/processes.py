@@ -1,22 +1,11 @@
 """The processes of containers, as the node sees them."""
 
-import asyncio
 from contextlib import suppress
 
+from windlass.aio import readable
 from windlass.plugin.hostfs.descriptors import pidfd_open, pidfd_send_signal
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass_runtime.linux import syscalls as sys_
-
-
-async def readable(descriptor: int) -> None:
-    """Wait until a descriptor can be read. That of a process can once the process has exited."""
-    loop = asyncio.get_running_loop()
-    is_readable = asyncio.Event()
-    loop.add_reader(descriptor, is_readable.set)
-    try:
-        await is_readable.wait()
-    finally:
-        loop.remove_reader(descriptor)
 
 
 def belongs_to(pid: int, container_id: str) -> bool:

@@ -445,9 +445,7 @@ class DockerDriver(NamedVolumes, KeepsLayers):
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1
     ) -> AsyncIterator[LogLine]:
         """Yield the output from Docker's own log."""
-        attrs = await self._inventory.inspect(container_id)
-        if attrs is None:
-            raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="NotFound")
+        attrs = await self._inspect_existing(container_id)
         source = ContainerLog(
             self._engine, attrs["Id"], tty=bool(attrs["Config"].get("Tty")), file=attrs.get("LogPath") or ""
         )

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import RuntimeDriverError
+from windlass.aio import writable
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass_runtime.linux import syscalls as sys_
@@ -45,19 +46,6 @@ async def launch_lock(directory: Path) -> AsyncIterator[int]:
                 break
             await asyncio.sleep(LOCK_POLL_SECONDS)
         yield lock
-
-
-async def writable(descriptor: int) -> None:
-    """Wait until a descriptor can be written to. It may be read or closed meanwhile, because a copy is watched."""
-    loop = asyncio.get_running_loop()
-    ready = asyncio.Event()
-    copy = os.dup(descriptor)
-    loop.add_writer(copy, ready.set)
-    try:
-        await ready.wait()
-    finally:
-        loop.remove_writer(copy)
-        os.close(copy)
 
 
 async def receive(connection: socket.socket) -> tuple[bytes, list[int]]:

@@ -11,12 +11,12 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from pathlib import Path
 
 from windlass import RuntimeDriverError
-from windlass.aio import first
+from windlass.aio import first, writable
 from windlass.files import short_path
 from windlass_runtime.process import frames
 from windlass_runtime.process.execs import HANGUP, KILL
 from windlass_runtime.process.files import open_pipes
-from windlass_runtime.process.launching import Launcher, receive, writable
+from windlass_runtime.process.launching import Launcher, receive
 
 READ_BYTES = 64 * 1024
 LOST = 137

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery import names
+from windlass.apimachinery.checks import no_backsteps
 from windlass.apimachinery.field_errors import invalid, invalid_each, not_found, not_supported, required
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.containers.mount_validation import validate_no_backsteps
 
 ENV_FIELD_PATHS = (
     "metadata.name",
@@ -81,7 +81,7 @@ def validate_env_files(
         place = f"{path}[{index}].valueFrom.fileKeyRef"
         if key := reference.get("key"):
             yield from invalid_each(f"{place}.key", key, names.validate_env_var_name(key))
-        yield from validate_no_backsteps(reference.get("path") or "", f"{place}.path")
+        yield from no_backsteps(reference.get("path") or "", f"{place}.path")
         name = reference.get("volumeName") or ""
         if name not in volumes:
             yield not_found(f"{place}.volumeName", name)

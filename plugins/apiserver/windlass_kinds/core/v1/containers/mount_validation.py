@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from windlass.apimachinery.checks import no_backsteps
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, not_found, required
 from windlass.errors import FieldError
 
@@ -76,7 +77,7 @@ def _validate_device(device: Mapping[str, Any], volumes: Mapping[str, Any], path
         )
     if not device_path:
         return [*found, required(f"{path}.devicePath")]
-    return found + validate_no_backsteps(device_path, f"{path}.devicePath")
+    return [*found, *no_backsteps(device_path, f"{path}.devicePath")]
 
 
 def _validate_device_clashes(
@@ -93,12 +94,7 @@ def _validate_device_clashes(
     return found
 
 
-def validate_no_backsteps(value: str, path: str) -> list[FieldError]:
-    """Check that a path has no `..` element."""
-    return [invalid(path, value, "must not contain '..'")] if ".." in value.split("/") else []
-
-
 def validate_relative_path(value: str, path: str) -> list[FieldError]:
     """Check that a path, if given, is relative and has no `..` element."""
     found = [invalid(path, value, "must be a relative path")] if value.startswith("/") else []
-    return found + validate_no_backsteps(value, path)
+    return [*found, *no_backsteps(value, path)]

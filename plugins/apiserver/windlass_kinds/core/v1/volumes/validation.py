@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery import names
+from windlass.apimachinery.checks import no_backsteps
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
 from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import parse_quantity
@@ -13,7 +14,7 @@ from windlass_kinds.core.v1.containers.env_validation import (
     validate_field_ref,
     validate_resource_field_ref,
 )
-from windlass_kinds.core.v1.containers.mount_validation import validate_no_backsteps, validate_relative_path
+from windlass_kinds.core.v1.containers.mount_validation import validate_relative_path
 from windlass_kinds.core.v1.volumes.persistent_volume_claim_validation import validate_claim_spec
 from windlass_kinds.core.v1.volumes.volume import Volume
 
@@ -72,7 +73,7 @@ def _validate_empty_dir(source: Mapping[str, Any], path: str) -> list[FieldError
 
 def _validate_host_path(source: Mapping[str, Any], path: str) -> list[FieldError]:
     value = source.get("path") or ""
-    return validate_no_backsteps(value, f"{path}.path") if value else [required(f"{path}.path")]
+    return list(no_backsteps(value, f"{path}.path")) if value else [required(f"{path}.path")]
 
 
 def _validate_nfs(source: Mapping[str, Any], path: str) -> list[FieldError]:

@@ -9,11 +9,12 @@ import os
 import re
 import subprocess
 import sys
-import threading
 from functools import cache
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
+
+from tests.support.threaded_servers import in_thread
 
 # The command line: the budget, and what it may import beyond `LIBRARIES` or despite `COSTLY`.
 COMMANDS = {
@@ -117,10 +118,8 @@ class CannedServer(BaseHTTPRequestHandler):
 
 @pytest.fixture(scope="module")
 def server():
-    with HTTPServer(("127.0.0.1", 0), CannedServer) as running:
-        threading.Thread(target=running.serve_forever, args=[0.01]).start()
+    with in_thread(HTTPServer(("127.0.0.1", 0), CannedServer)) as running:
         yield f"http://127.0.0.1:{running.server_port}"
-        running.shutdown()
 
 
 @pytest.fixture(scope="module")

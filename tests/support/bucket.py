@@ -2,31 +2,21 @@
 
 import re
 import subprocess
-import threading
 from contextlib import contextmanager
 from hashlib import md5
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from unittest.mock import patch
 from urllib.parse import parse_qs, unquote, urlsplit
 from xml.sax.saxutils import escape
 
+from tests.support.threaded_servers import QuietHandler, in_thread
+
 MTIME = "X-Amz-Meta-Mtime"
 
 
-class _Handler(BaseHTTPRequestHandler):
+class _Handler(QuietHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-
-    def log_message(self, *_):
-        pass
-
-    def reply(self, code, body=b"", headers=()):
-        self.send_response(code)
-        for name, value in {"Content-Length": str(len(body)), **dict(headers)}.items():
-            self.send_header(name, value)
-        self.end_headers()
-        if self.command != "HEAD":
-            self.wfile.write(body)
 
     def serve(self):
         url = urlsplit(self.path)
@@ -126,11 +116,5 @@ class Bucket(ThreadingHTTPServer):
 def serving_bucket():
     """Serve in a thread. A call that waits for a mount of it must release the GIL, which `mmap` does not."""
     # Some Pythons keep the GIL until a child of `vfork` has changed its directory and closed its files.
-    with Bucket() as bucket, patch.object(subprocess, "_USE_VFORK", False, create=True):
-        thread = threading.Thread(target=bucket.serve_forever, args=(0.01,))
-        thread.start()
-        try:
-            yield bucket
-        finally:
-            bucket.shutdown()
-            thread.join()
+    with in_thread(Bucket()) as bucket, patch.object(subprocess, "_USE_VFORK", False, create=True):
+        yield bucket

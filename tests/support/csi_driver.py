@@ -15,9 +15,8 @@ from functools import partial
 from pathlib import Path
 
 import grpc
-from google.protobuf.json_format import MessageToDict
 
-from windlass.files import short_path
+from tests.support.kubelet_plugins import as_dict, start_at
 from windlass.plugin.hostfs import mounts
 from windlass_hostlib.kubelet import messages as registration
 from windlass_storage.csi import messages
@@ -59,12 +58,7 @@ class CsiTestDriver:
                 if owner == service
             }
             server = grpc.server(ThreadPoolExecutor(4), [grpc.method_handlers_generic_handler(service, handlers)])
-            path.parent.mkdir(parents=True, exist_ok=True)
-            # Renamed once it is served, so that the first call cannot fail.
-            with short_path(path.with_name(f".{path.name}")) as address:
-                server.add_insecure_port(f"unix:{address}")
-                server.start()
-            path.with_name(f".{path.name}").rename(path)
+            start_at(server, path)
             self._servers.append(server)
         return self
 
@@ -82,11 +76,7 @@ class CsiTestDriver:
     def _handle(self, method: str, data: bytes, context) -> bytes:
         _, request_type, response_type = METHODS[method]
         request = request_type.pb().FromString(data)
-        arguments = MessageToDict(request, preserving_proto_field_name=True)
-        size = request.ByteSize()
-        request.DiscardUnknownFields()
-        if request.ByteSize() < size:  # the caller has set a field that Windlass does not declare
-            arguments["undeclared_bytes"] = size - request.ByteSize()
+        arguments = as_dict(request)
         try:
             if method in self.failures:
                 context.abort(self.failures[method], "on request")

@@ -62,15 +62,15 @@ def empty_environment(prefix):
     return next(prefix.glob("lib/python*/site-packages"))
 
 
-def make_environment(prefix, wheel=None):
-    """Create a virtual environment with a regular installation of `wheel` or this checkout, and return its Python.
+def make_environment(prefix):
+    """Create a virtual environment with a regular installation of this checkout, and return its Python.
 
     Environments with the same parent share hard links to Windlass's files. The libraries are those of the tests, outside
     `site-packages`, where an upgrade cannot change them.
     """
     template, libraries = prefix.parent / "windlass-template", prefix.parent / "windlass-libraries"
     if not template.exists():
-        with zipfile.ZipFile(wheel or windlass_wheel(prefix.parent)) as archive:
+        with zipfile.ZipFile(windlass_wheel(prefix.parent)) as archive:
             archive.extractall(template)
         compileall.compile_dir(template, quiet=1)
         libraries.mkdir()

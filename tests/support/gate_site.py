@@ -3,11 +3,11 @@
 import errno
 import selectors
 import socket
-import subprocess
 import time
 from contextlib import ExitStack, asynccontextmanager, closing
 from typing import NamedTuple
 
+from tests.support.network_lab import sh
 from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, PodPorts
 from windlass.testing.netns import NetworkNamespaces
@@ -39,13 +39,6 @@ class Probe(NamedTuple):
     address: str
     port: int
     protocol: str = "tcp"
-
-
-def sh(namespace, script):
-    with entered(namespace):
-        done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, f"{script}: {done.stderr}"
-    return done.stdout
 
 
 def listen(stack, namespace, port):

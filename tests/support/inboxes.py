@@ -4,8 +4,9 @@ import email
 import email.policy
 import json
 import threading
-from http.server import BaseHTTPRequestHandler
 from socketserver import StreamRequestHandler, ThreadingTCPServer
+
+from tests.support.threaded_servers import QuietHandler
 
 
 class _Inbox(ThreadingTCPServer):
@@ -44,7 +45,7 @@ class MailServer(_Inbox):
         self.url = f"mailto://{self.address}?from=windlass@example.org&to=ops@example.org"
 
 
-class _Http(BaseHTTPRequestHandler):
+class _Http(QuietHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.server.status == 200:
@@ -54,9 +55,6 @@ class _Http(BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.do_POST()
-
-    def log_message(self, *_):
-        pass
 
 
 class Webhook(_Inbox):

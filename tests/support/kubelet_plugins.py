@@ -39,6 +39,15 @@ def call(path, methods, method, **fields):
         return as_dict(response.pb().FromString(channel.unary_unary(f"/{service}/{method}")(data, CALL_SECONDS)))
 
 
+def start_at(server, path):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    # Renamed once it is served, so that the first call cannot fail.
+    with short_path(path.with_name(f".{path.name}")) as address:
+        server.add_insecure_port(f"unix:{address}")
+        server.start()
+    path.with_name(f".{path.name}").rename(path)
+
+
 def pod_resources(kubelet_dir, method, **fields):
     return call(kubelet_dir / "pod-resources/kubelet.sock", POD_RESOURCES, method, **fields)
 
@@ -63,12 +72,7 @@ class _Plugin:
             services.setdefault(service, {})[method] = build(partial(self._handle, method, *types))
         handlers = [grpc.method_handlers_generic_handler(*service) for service in services.items()]
         server = grpc.server(ThreadPoolExecutor(8), handlers)
-        path.parent.mkdir(parents=True, exist_ok=True)
-        # Renamed once it is served, so that the first call cannot fail.
-        with short_path(path.with_name(f".{path.name}")) as address:
-            server.add_insecure_port(f"unix:{address}")
-            server.start()
-        path.with_name(f".{path.name}").rename(path)
+        start_at(server, path)
         self._servers[path] = server
 
     def _handle(self, method, request_type, response_type, data, context):

@@ -7,10 +7,10 @@ import http.client
 import json
 import socket
 import ssl
-import threading
 from dataclasses import replace
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 
+from tests.support.threaded_servers import QuietHandler, in_thread
 from tests.support.waiting import eventually
 from windlass.clock import SystemClock
 from windlass.plugin.hostfs.files import read_or_empty
@@ -24,7 +24,7 @@ from windlass_network.ingress.process import find_members
 from windlass_network.ingress.rejections import Rejections
 
 
-class Echo(BaseHTTPRequestHandler):
+class Echo(QuietHandler):
     """Responds with the server's name and the request. A few paths do something else."""
 
     protocol_version = "HTTP/1.1"
@@ -33,7 +33,7 @@ class Echo(BaseHTTPRequestHandler):
     def do_GET(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.headers.get("Upgrade"):
-            self.reply(101, {"Upgrade": "websocket", "Connection": "Upgrade"})
+            self.reply(101, headers={"Upgrade": "websocket", "Connection": "Upgrade"})
             while line := self.rfile.readline():
                 self.wfile.write(line)
         elif self.path == "/slow":
@@ -43,27 +43,18 @@ class Echo(BaseHTTPRequestHandler):
             self.rfile.read(1)
         elif self.path.startswith("/verify"):
             status = {"ann": 200, "eve": 403}.get(self.headers.get("X-Token"), 401)
-            self.reply(status, {"X-User": "ann", "X-Url": self.headers["X-Original-URL"], "Set-Cookie": "renewed=1"})
+            headers = {"X-User": "ann", "X-Url": self.headers["X-Original-URL"], "Set-Cookie": "renewed=1"}
+            self.reply(status, headers=headers)
         else:
             echo = {"name": self.server.name, "path": self.path, "headers": dict(self.headers), "length": len(body)}
             headers = {"X-Padding": "x" * int(self.headers.get("X-Pad", 1)), "Access-Control-Max-Age": "1"}
-            self.reply(200, headers, json.dumps(echo).encode())
+            self.reply(200, json.dumps(echo).encode(), headers)
 
     do_POST = do_OPTIONS = do_GET  # noqa: N815 - the names of http.server
 
     def handle(self):
         with contextlib.suppress(ConnectionError):
             super().handle()
-
-    def reply(self, status, headers, body=b""):
-        self.send_response(status)
-        for name, value in {**headers, "Content-Length": len(body)}.items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
 
 
 @contextlib.contextmanager
@@ -72,10 +63,8 @@ def backends(*names):
     with contextlib.ExitStack() as stack:
         addresses = {}
         for name in names:
-            server = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", 0), Echo))
+            server = stack.enter_context(in_thread(ThreadingHTTPServer(("127.0.0.1", 0), Echo)))
             server.name = name
-            threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-            stack.callback(server.shutdown)
             addresses[name] = f"127.0.0.1:{server.server_port}"
         yield addresses
 

@@ -2,14 +2,13 @@
 
 import json
 import ssl
-import threading
 import time
-from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from tests.support.threaded_servers import QuietHandler, in_thread
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 
 KEY = rsa.generate_private_key(65537, 2048)
@@ -41,7 +40,7 @@ class Provider(ThreadingHTTPServer):
         return jwt.encode(present, signer, algorithm, {"kid": kid} if kid else None)
 
 
-class Documents(BaseHTTPRequestHandler):
+class Documents(QuietHandler):
     def do_GET(self):
         self.server.requests.append(self.path)
         is_blocked = not self.headers["User-Agent"].startswith("windlass/")  # as a CDN blocks urllib
@@ -49,15 +48,6 @@ class Documents(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(json.dumps(self.server.documents.get(self.path)).encode())
 
-    def log_message(self, *_):
-        pass
 
-
-@contextmanager
 def providing(directory):
-    with Provider(directory) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
-        try:
-            yield server
-        finally:
-            server.shutdown()
+    return in_thread(Provider(directory))

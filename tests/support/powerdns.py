@@ -2,14 +2,15 @@
 
 import json
 from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, HTTPServer
-from threading import Thread
+from http.server import HTTPServer
+
+from tests.support.threaded_servers import QuietHandler, in_thread
 
 API_KEY = "powerdns-api-key"
 APEX = "example.test."
 
 
-class _Handler(BaseHTTPRequestHandler):
+class _Handler(QuietHandler):
     def do_GET(self):
         if self._is_accepted():
             self._respond(200, {"kind": "Native", "rrsets": list(self.server.rrsets.values())})
@@ -41,27 +42,16 @@ class _Handler(BaseHTTPRequestHandler):
         return not status
 
     def _respond(self, status, body):
-        self.send_response(status)
-        if status == 429:
-            self.send_header("Retry-After", "120")
-        self.end_headers()
-        self.wfile.write(json.dumps(body).encode())
-
-    def log_message(self, *_):
-        pass
+        self.reply(status, json.dumps(body).encode(), {"Retry-After": "120"} if status == 429 else {})
 
 
 @contextmanager
 def run_powerdns():
     """Yield the server. It has `url` and `rrsets`, and responds with the status `failure` while that is set."""
-    with HTTPServer(("127.0.0.1", 0), _Handler) as server:
+    with in_thread(HTTPServer(("127.0.0.1", 0), _Handler)) as server:
         server.url = f"http://127.0.0.1:{server.server_port}"
         servers = [{"content": "ns1.example.test.", "disabled": False}]
         server.rrsets = {(APEX, "NS"): {"name": APEX, "type": "NS", "ttl": 300, "records": servers}}
         server.failure = 0
         server.seen_headers = []
-        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        try:
-            yield server
-        finally:
-            server.shutdown()
+        yield server

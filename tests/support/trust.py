@@ -2,11 +2,12 @@
 
 import ssl
 import subprocess
-import threading
 from contextlib import contextmanager
 from dataclasses import dataclass
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from pathlib import Path
+
+from tests.support.threaded_servers import QuietHandler, in_thread
 
 EC = ("ec", "-pkeyopt", "ec_paramgen_curve:P-256")
 IS_CA = "basicConstraints=critical,CA:TRUE"
@@ -86,15 +87,9 @@ def create_cases(folder):
     return cases
 
 
-class _Empty(BaseHTTPRequestHandler):
+class _Empty(QuietHandler):
     def do_GET(self):
-        self.send_response(200)
-        self.send_header("Content-Length", "2")
-        self.end_headers()
-        self.wfile.write(b"{}")
-
-    def log_message(self, *_):
-        pass
+        self.reply(200, b"{}")
 
 
 @contextmanager
@@ -106,10 +101,5 @@ def serving(case):
     with ThreadingHTTPServer(("127.0.0.1", 0), _Empty) as server:
         server.handle_error = lambda *_: None  # most clients leave after the handshake
         server.socket = context.wrap_socket(server.socket, server_side=True)
-        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
-        thread.start()
-        try:
+        with in_thread(server):
             yield server.server_port
-        finally:
-            server.shutdown()
-            thread.join()

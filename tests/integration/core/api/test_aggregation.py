@@ -6,10 +6,11 @@ import os
 import ssl
 import subprocess
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 
 import pytest
 
+from tests.support.threaded_servers import QuietHandler
 from tests.support.waiting import wait_until
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 
@@ -55,7 +56,7 @@ class Sweets(ThreadingHTTPServer):
         """Connections end as they like."""
 
 
-class Handler(BaseHTTPRequestHandler):
+class Handler(QuietHandler):
     def answer(self, status, value):
         body = json.dumps(value).encode()
         self.send_response(status)
@@ -118,9 +119,6 @@ class Handler(BaseHTTPRequestHandler):
         self.server.asked.append(
             (subject["commonName"], self.headers["X-Remote-User"], groups, self.headers["Authorization"])
         )
-
-    def log_message(self, *_arguments):
-        """Say nothing."""
 
 
 def api_service(name, port, **spec):

@@ -2,17 +2,19 @@
 
 import ssl
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 
 import aiohttp
 import pytest
+
+from tests.support.threaded_servers import QuietHandler
 
 OUTPUT = b"first line\n" + bytes(range(256)) * 300 + "\u00e9\u202e no newline at the end".encode()
 PODS = "/api/v1/namespaces/default/pods"
 ASKED: list[str] = []
 
 
-class Agent(BaseHTTPRequestHandler):
+class Agent(QuietHandler):
     """The agent's log route: the same bytes for every container but `gone`. A previous log breaks off."""
 
     def do_GET(self):
@@ -23,9 +25,6 @@ class Agent(BaseHTTPRequestHandler):
         self.send_header("Content-Length", str(len(body) * 2 if "previous" in self.path else len(body)))
         self.end_headers()
         self.wfile.write(body)
-
-    def log_message(self, *_arguments):
-        """Say nothing."""
 
 
 def agent_context(api, certificate: str) -> ssl.SSLContext:

@@ -2,7 +2,6 @@
 
 import shutil
 import sysconfig
-import threading
 import zipfile
 from contextlib import contextmanager
 from functools import partial
@@ -14,6 +13,7 @@ from uv import find_uv_bin
 
 from tests.integration.core.plugin.conftest import SharedEnvironment
 from tests.support import small_wheels
+from tests.support.threaded_servers import in_thread
 
 INSTALL = "import sys; from windlass.cli import installing; {}installing.install(sys.argv[1:])"
 WITH_UV = f"installing.find_spec = lambda _name: None; installing._find_uv = lambda: {find_uv_bin()!r}; "
@@ -31,12 +31,8 @@ def serving(directory, requested):
         def log_message(self, *_arguments):
             requested.append(self.path)
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Handler, directory=directory)) as server:
-        threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01}).start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}"
-        finally:
-            server.shutdown()
+    with in_thread(ThreadingHTTPServer(("127.0.0.1", 0), partial(Handler, directory=directory))) as server:
+        yield f"http://127.0.0.1:{server.server_port}"
 
 
 @pytest.fixture(params=INSTALLERS)

@@ -10,10 +10,11 @@ import threading
 import time
 from base64 import b64encode
 from collections import defaultdict
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 
 import pytest
 
+from tests.support.threaded_servers import QuietHandler
 from windlass.testing.dockerd import busybox_layer
 
 pytestmark = [
@@ -94,11 +95,8 @@ class Registry(ThreadingHTTPServer):
         self.server_close()
 
 
-class Handler(BaseHTTPRequestHandler):
+class Handler(QuietHandler):
     """One request on a connection of its own, so that none outlives what it was for."""
-
-    def log_message(self, *_arguments):
-        pass
 
     def answer(self, code, body=b"", **headers):
         self.send_response(code)

@@ -7,7 +7,8 @@ from contextlib import ExitStack, aclosing
 import pytest
 
 from tests.support.firewalls import installed_firewalls
-from tests.support.gate_site import CLIENTS, HOST, HOST6, POD_PORT, Probe, listen, outcomes, running_site, sh
+from tests.support.gate_site import CLIENTS, HOST, HOST6, POD_PORT, Probe, listen, outcomes, running_site
+from tests.support.network_lab import sh
 from windlass.plugin.interfaces.network import NodePeer
 from windlass.plugin.interfaces.proxy import ServiceState
 from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service

@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from tests.support.kubeconfigs import TOKEN, Site
+from tests.support.threaded_servers import in_thread
 from windlass.client import Channels, Client, HttpRequest, open_channels
 from windlass.client.access.light import LightTransport
 from windlass.client.access.loop_waiting import LoopWaiter
@@ -44,11 +45,9 @@ class EchoPath(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def server():
-    with ThreadingHTTPServer(("127.0.0.1", 0), EchoPath) as running:
+    with in_thread(ThreadingHTTPServer(("127.0.0.1", 0), EchoPath)) as running:
         running.requests = []
-        threading.Thread(target=running.serve_forever, args=[0.01]).start()
         yield running
-        running.shutdown()
 
 
 def transport_to(server, waiter):

@@ -4,13 +4,12 @@ import json
 import os
 import platform
 import socketserver
-import threading
-from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from tests.support.threaded_servers import QuietHandler, in_thread
 from windlass import PrerequisitesContext
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass_runtime.docker import daemon_fit, prerequisites
@@ -30,26 +29,17 @@ def daemon(tmp_path, monkeypatch):
     """Serve `GET /info` at DOCKER_HOST, with this object's `status` and `info`."""
     state = SimpleNamespace(status=200, info={"KernelVersion": platform.release()})
 
-    class Handler(BaseHTTPRequestHandler):
-        def log_message(self, *_):
-            pass
-
+    class Handler(QuietHandler):
         def do_GET(self):
-            self.send_response(state.status)
-            self.end_headers()
-            self.wfile.write(json.dumps(state.info).encode())
+            self.reply(state.status, json.dumps(state.info).encode())
 
     monkeypatch.chdir(tmp_path)  # a socket's path must be short
     monkeypatch.setenv("DOCKER_HOST", "unix://socket")
     monkeypatch.setattr(prerequisites, "can", lambda _: True)
     monkeypatch.setattr(prerequisites, "lacking", lambda _: "")
     monkeypatch.setattr(prerequisites, "files_with_hooks", lambda _: [])
-    with socketserver.UnixStreamServer("socket", Handler) as server:
-        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
-        thread.start()
+    with in_thread(socketserver.UnixStreamServer("socket", Handler)):
         yield state
-        server.shutdown()
-        thread.join()
 
 
 @pytest.mark.parametrize("thorough", [False, True])

@@ -2,7 +2,6 @@
 
 import base64
 import hashlib
-import threading
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
@@ -10,6 +9,7 @@ import pytest
 
 from tests.support.python_images import PROJECT, uv, write_files
 from tests.support.small_wheels import write_wheel
+from tests.support.threaded_servers import in_thread
 from windlass_images.building.errors import BuildError
 from windlass_images.building.indexes import index_variables
 from windlass_images.building.installing.compiling import fetch_archive
@@ -33,14 +33,13 @@ def index(tmp_path, monkeypatch):
     """The URL of an index with the package `private`, without the password. uv has no other source."""
     (tmp_path / "index/private").mkdir(parents=True)
     write_wheel(tmp_path / "index/private", "private", "1")
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(WithPassword, directory=tmp_path / "index")) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    handler = partial(WithPassword, directory=tmp_path / "index")
+    with in_thread(ThreadingHTTPServer(("127.0.0.1", 0), handler)) as server:
         (tmp_path / "empty").mkdir()
         (tmp_path / "uv.toml").write_text("")
         monkeypatch.setenv("PIP_INDEX_URL", (tmp_path / "empty").as_uri())
         monkeypatch.setenv("HTTPS_PROXY", "http://127.0.0.1:1")  # no request leaves this machine
         yield f"http://127.0.0.1:{server.server_port}"
-        server.shutdown()
 
 
 def with_password(url):

@@ -7,7 +7,7 @@ Obj = dict[str, Any]
 """An API object, or a part of one, as parsed JSON."""
 
 ObjView = Mapping[str, Any]
-"""An API object that the function only reads."""
+"""An API object, or a part of one, that the function only reads."""
 
 # The type of a resource's objects: `Obj`, or a type from `windlass.typed`.
 ObjectT = TypeVar("ObjectT", bound=ObjView, default=Obj)

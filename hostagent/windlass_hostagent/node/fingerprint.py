@@ -2,10 +2,9 @@
 
 import os
 import platform
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
+from windlass import ObjView
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.version import KUBERNETES_VERSION
 from windlass_hostagent.pods.context import NodeCapacity
@@ -46,7 +45,7 @@ def _os_name() -> str:
         return "Linux"
 
 
-def read_node_info(runtime: str) -> Mapping[str, Any]:
+def read_node_info(runtime: str) -> ObjView:
     """Build `status.nodeInfo`. `runtime` as in `docker://28.2.2`."""
     machine_id = read_or_empty("/etc/machine-id").strip()
     swap_bytes = parse_meminfo(read_or_empty("/proc/meminfo")).get("SwapTotal", 0) * 1024

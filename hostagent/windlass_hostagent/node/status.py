@@ -3,9 +3,8 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from windlass import ApiError, Clock, Obj, RuntimeDriverError
+from windlass import ApiError, Clock, Obj, ObjView, RuntimeDriverError
 from windlass.aio import wait_event
 from windlass.apis.resources import NODES
 from windlass.clock import housekeeping, rfc3339
@@ -101,7 +100,7 @@ def advertised_changes(node: Obj, own_capacity: Mapping[str, str]) -> dict[str, 
     return {name: capacity.get(name) for name in advertised if capacity.get(name) != allocatable.get(name)}
 
 
-def static_status(context: AgentContext, port: int, node_info: Mapping[str, Any]) -> Obj:
+def static_status(context: AgentContext, port: int, node_info: ObjView) -> Obj:
     """Build the status to register. Only its resources and features change while the agent runs."""
     addresses = [{"type": "InternalIP", "address": ip} for ip in context.host_ips]
     return {

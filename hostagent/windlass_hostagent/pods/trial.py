@@ -7,11 +7,10 @@ the next one removes it as it does any orphan.
 
 import asyncio
 import copy
-from collections.abc import Mapping
-from typing import Any, cast
+from typing import cast
 from uuid import uuid4
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.client import EventRecorder
 from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY
 from windlass_hostagent.pods.context import AgentContext
@@ -61,7 +60,7 @@ class TrialWorker(PodWorker):
         own.on_sandbox = lambda _sandbox_id, _uid: None
         super().__init__(own, trial_pod(context.node_name), probes, announcer)
 
-    def event(self, _reference: Mapping[str, Any], event_type: str, reason: str, message: str) -> None:
+    def event(self, _reference: ObjView, event_type: str, reason: str, message: str) -> None:
         """Keep a warning instead of recording an Event about a pod that the API does not have."""
         if event_type == "Warning":
             self.problem = f"{reason}: {message}"

@@ -1,11 +1,10 @@
 """Decides which claims a node provisions, builds their PersistentVolumes, and decides when those are deleted. Pure."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any
 
-from windlass import Obj, VolumeDriverError
+from windlass import Obj, ObjView, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, is_being_deleted
 from windlass.apimachinery.quantity import from_bytes
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
@@ -28,7 +27,7 @@ class Reclaim(Enum):
     """Remove the finalizer, so that the object is deleted. The data is kept."""
 
 
-def requested_provisioner(claim: Mapping[str, Any], node_name: str) -> str:
+def requested_provisioner(claim: ObjView, node_name: str) -> str:
     """Return the provisioner that a claim waits for on this node, or '' if it waits for none."""
     annotated = annotations_of(claim)
     if claim["spec"].get("volumeName") or is_being_deleted(claim) or annotated.get(SELECTED_NODE) != node_name:
@@ -36,13 +35,13 @@ def requested_provisioner(claim: Mapping[str, Any], node_name: str) -> str:
     return "" if _has_populator(claim) else annotated.get(STORAGE_PROVISIONER, "")
 
 
-def _has_populator(claim: Mapping[str, Any]) -> bool:
+def _has_populator(claim: ObjView) -> bool:
     """Return whether another controller provides the claim's volume. An empty one would hide that it has not."""
     source = claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource")
     return bool(source) and (source.get("apiGroup") or "", source["kind"]) not in OWN_SOURCES
 
 
-def volume_name(claim: Mapping[str, Any]) -> str:
+def volume_name(claim: ObjView) -> str:
     """Return the name of a claim's volume, which is the same at every attempt."""
     return f"pvc-{claim['metadata']['uid']}"
 
@@ -58,7 +57,7 @@ class Content:
     """The PersistentVolume or the VolumeSnapshotContent."""
 
 
-def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: Iterable[Obj]) -> Content:
+def find_content(claim: ObjView, volumes: Iterable[Obj], snapshots: Iterable[Obj]) -> Content:
     """Return the data source of a claim's volume. `snapshots` are VolumeSnapshotContents.
 
     Raises VolumeDriverError if the source is not on this node, or is larger than the claim's request.
@@ -98,7 +97,7 @@ def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: It
     return found[0]
 
 
-def _is_of(reference: Mapping[str, Any], key: tuple[str, str]) -> bool:
+def _is_of(reference: ObjView, key: tuple[str, str]) -> bool:
     return (reference.get("namespace"), reference.get("name")) == key
 
 
@@ -106,9 +105,7 @@ def _phase(volume: Obj) -> str:
     return str((volume.get("status") or {}).get("phase") or "")
 
 
-def volume_request(
-    claim: Mapping[str, Any], storage_class: Mapping[str, Any], content: Content | None = None
-) -> CreateVolumeRequest:
+def volume_request(claim: ObjView, storage_class: ObjView, content: Content | None = None) -> CreateVolumeRequest:
     """Return the request for the driver."""
     spec = claim["spec"]
     return CreateVolumeRequest(
@@ -122,7 +119,7 @@ def volume_request(
     )
 
 
-def can_reschedule(claim: Mapping[str, Any], storage_class: Mapping[str, Any]) -> bool:
+def can_reschedule(claim: ObjView, storage_class: ObjView) -> bool:
     """Return whether the scheduler would select another node. The binder would select this one again."""
     has_content = claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource")
     return storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER and not has_content

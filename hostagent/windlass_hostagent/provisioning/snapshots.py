@@ -1,10 +1,10 @@
 """Creates and deletes the snapshots of this node's volumes."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from windlass import Clock, Obj, VolumeDriverError
+from windlass import Clock, Obj, ObjView, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, is_being_deleted
 from windlass.apis.resources import VOLUMESNAPSHOTCONTENTS
 from windlass.clock import rfc3339
@@ -21,9 +21,7 @@ class NodeSnapshots:
     `volume_of` returns a volume of this node by handle.
     """
 
-    def __init__(
-        self, client: Any, clock: Clock, drivers: Mapping[str, Any], volume_of: Callable[[str], Obj | None]
-    ) -> None:
+    def __init__(self, client: Any, clock: Clock, drivers: ObjView, volume_of: Callable[[str], Obj | None]) -> None:
         self._client = client
         self._clock = clock
         self._drivers = drivers

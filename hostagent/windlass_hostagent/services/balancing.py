@@ -1,9 +1,8 @@
 """A node's part of LoadBalancer Services: announces their addresses and serves their health checks."""
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
 
+from windlass import ObjView
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
 from windlass_hostagent.node.lease import NodeLease
 from windlass_hostagent.pods.context import AgentContext, object_reference
@@ -27,7 +26,7 @@ def start_balancing(
     assert context.services is not None
     assert context.endpoint_slices is not None
 
-    def report(service: Mapping[str, Any], message: str) -> None:
+    def report(service: ObjView, message: str) -> None:
         context.recorder.event(
             object_reference("Service", service), "Warning", "FailedToStartServiceHealthcheck", message
         )

@@ -1,9 +1,8 @@
 """LimitRanger: apply default requests and limits to new and resized pods, and enforce limits on pods and claims."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
-from windlass import AdmissionRequest
+from windlass import AdmissionRequest, ObjView
 from windlass.errors import ErrorDetails, ForbiddenError
 from windlass_kinds.objects.quota import apply_defaults, claim_problems, pod_problems
 
@@ -41,7 +40,7 @@ class LimitRanger:
                 details = ErrorDetails(kind=request.resource, name=request.name)
                 raise ForbiddenError(f'{request.resource} "{request.name}" is forbidden: {text}', details=details)
 
-    def _ranges(self, request: AdmissionRequest) -> Sequence[Mapping[str, Any]]:
+    def _ranges(self, request: AdmissionRequest) -> Sequence[ObjView]:
         operations = OPERATIONS.get((request.resource, request.subresource), ())
         if request.group or request.operation not in operations or request.obj is None:
             return ()
@@ -57,7 +56,7 @@ class LimitRanger:
         return ranges
 
 
-def _count_checks(obj: Mapping[str, Any], ranges: Sequence[Mapping[str, Any]]) -> int:
+def _count_checks(obj: ObjView, ranges: Sequence[ObjView]) -> int:
     spec = obj.get("spec") or {}
     containers = sum(len(spec.get(key) or ()) for key in ("initContainers", "containers"))
     limits = (limit for limit_range in ranges for limit in (limit_range.get("spec") or {}).get("limits") or ())

@@ -1,9 +1,6 @@
 """ServiceAccount: set a pod's service account, and add its token volume and image pull secrets."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import AdmissionRequest, ForbiddenError, Obj
+from windlass import AdmissionRequest, ForbiddenError, Obj, ObjView
 from windlass.apimachinery.names import MIRROR_ANNOTATION, ROOT_CA
 from windlass.objects import annotations_of
 from windlass_admission.phases import Mutating
@@ -58,7 +55,7 @@ class ServiceAccount(Mutating):
             add_volume(spec)
 
 
-def mounts_token(spec: Mapping[str, Any], account: Mapping[str, Any]) -> bool:
+def mounts_token(spec: ObjView, account: ObjView) -> bool:
     """Return whether a pod gets the token. The pod's setting overrides the account's, and the default is True."""
     own = spec.get("automountServiceAccountToken")
     return bool(account.get("automountServiceAccountToken", True) if own is None else own)

@@ -1,9 +1,6 @@
 """Admission for storage: the default StorageClass, protection finalizers and volume expansion."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import AdmissionRequest, ForbiddenError
+from windlass import AdmissionRequest, ForbiddenError, ObjView
 from windlass.objects import annotations_of, compare_quantities
 from windlass_admission.phases import Mutating, Validating
 from windlass_kinds.objects.local_storage import HOSTPATH_PROVISIONER, LOCAL_PROVISIONERS, NEEDS_LOCAL
@@ -68,7 +65,7 @@ class DefaultStorageClass(Mutating):
             spec["storageClassName"] = _name(newest)
 
 
-def _name(obj: Mapping[str, Any]) -> str:
+def _name(obj: ObjView) -> str:
     return str(obj["metadata"]["name"])
 
 

@@ -1,13 +1,12 @@
 """Resolve a Service that the API server calls itself: a webhook or an aggregated API."""
 
 import random
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.types import ObjView
 from windlass.plugin.interfaces.authn import ObjectReader
 
-Part = Mapping[str, Any]
 SLICES = "endpointslices.discovery.k8s.io"
 
 
@@ -19,12 +18,12 @@ class ServiceError(Exception):
         self.reason = reason
 
 
-def certified_name(reference: Part) -> str:
+def certified_name(reference: ObjView) -> str:
     """Return the name that the certificate of a Service's server must have."""
     return f"{reference['name']}.{reference['namespace']}.svc"
 
 
-def is_simulated(pod: Part | None, reader: ObjectReader) -> bool:
+def is_simulated(pod: ObjView | None, reader: ObjectReader) -> bool:
     """Return whether the `hollow` runtime simulates a pod's address.
 
     It may be a real host's, so never connect to it.
@@ -41,7 +40,7 @@ def is_simulated(pod: Part | None, reader: ObjectReader) -> bool:
     return any((container_id or "").startswith("hollow://") for container_id in runtimes)
 
 
-def is_simulated_endpoint(endpoint: Part, reader: ObjectReader) -> bool:
+def is_simulated_endpoint(endpoint: ObjView, reader: ObjectReader) -> bool:
     """Return whether an endpoint of an EndpointSlice is a simulated pod."""
     target = endpoint.get("targetRef") or {}
     # The hollow runtime's addresses start at 100.64.0.0, so other endpoints need no pod lookup.
@@ -51,7 +50,7 @@ def is_simulated_endpoint(endpoint: Part, reader: ObjectReader) -> bool:
     return pod is None or is_simulated(pod, reader)  # the slice may lag behind a deletion
 
 
-def address_of(reference: Part, reader: ObjectReader) -> str:
+def address_of(reference: ObjView, reader: ObjectReader) -> str:
     """Return `host:port` of a ready endpoint of the referenced Service, or its external name. Raises ServiceError.
 
     It uses an endpoint instead of the cluster IP, because this machine may not route cluster IPs.
@@ -75,13 +74,13 @@ def address_of(reference: Part, reader: ObjectReader) -> str:
     return random.choice(addresses)  # noqa: S311 - spreads load
 
 
-def _endpoints(reader: ObjectReader, namespace: str, service: str, port_name: str) -> Iterator[tuple[str, Part]]:
+def _endpoints(reader: ObjectReader, namespace: str, service: str, port_name: str) -> Iterator[tuple[str, ObjView]]:
     for endpoint_slice in reader.list(SLICES, namespace):
         if labels_of(endpoint_slice).get("kubernetes.io/service-name") == service:
             yield from ready_endpoints(endpoint_slice, port_name)
 
 
-def ready_endpoints(endpoint_slice: Part, port_name: str) -> Iterator[tuple[str, Part]]:
+def ready_endpoints(endpoint_slice: ObjView, port_name: str) -> Iterator[tuple[str, ObjView]]:
     """Yield `HOST:PORT` and the entry of each ready endpoint, if the slice has a valid port of that name. Pure."""
     ports = [
         port["port"]

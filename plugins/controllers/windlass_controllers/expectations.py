@@ -5,10 +5,7 @@ monotonically, so it is enough to remember the highest one written per key: the 
 revision. Nothing needs to survive a restart, because the first list includes every committed write.
 """
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Clock
+from windlass import Clock, ObjView
 from windlass.client import Informer
 
 EXPIRES_SECONDS = 300.0
@@ -23,14 +20,14 @@ class Expectations:
         self._versions: dict[str, tuple[int, float]] = {}
         self._deleted: dict[str, dict[str, tuple[str, str, float]]] = {}
 
-    def wrote(self, key: str, obj: Mapping[str, Any] | None) -> None:
+    def wrote(self, key: str, obj: ObjView | None) -> None:
         """Expect the object that a write returned. None means that the write found no object."""
         version = str(((obj or {}).get("metadata") or {}).get("resourceVersion") or "")
         if version.isdecimal() and not self._informer.has_seen(version):
             before = self._versions.get(key, (0, 0.0))[0]
             self._versions[key] = (max(before, int(version)), self._clock.monotonic() + EXPIRES_SECONDS)
 
-    def deleted(self, key: str, obj: Mapping[str, Any]) -> None:
+    def deleted(self, key: str, obj: ObjView) -> None:
         """Expect an object to be deleted or terminating."""
         metadata = obj["metadata"]
         expires = self._clock.monotonic() + EXPIRES_SECONDS

@@ -4,13 +4,12 @@ A snapshot is a strategic merge patch that restores the template, as `kubectl ro
 """
 
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 import orjson
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import SUFFIX_ALPHABET, annotations_of, labels_of, new_controller_ref
 from windlass_kinds.objects.workloads import comparable_template
 
@@ -32,12 +31,12 @@ class RevisionPlan:
     delete: list[Obj] = field(default_factory=list)
 
 
-def snapshot(owner: Mapping[str, Any]) -> Obj:
+def snapshot(owner: ObjView) -> Obj:
     """Return the revision data for the owner's current template."""
     return {"spec": {"template": {**(owner["spec"].get("template") or {}), "$patch": "replace"}}}
 
 
-def is_snapshot_of(revision: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
+def is_snapshot_of(revision: ObjView, owner: ObjView) -> bool:
     """Return whether a revision has the owner's current template, in whichever form that was stored."""
     template = revision.get("data")
     for key in ("spec", "template"):
@@ -46,7 +45,7 @@ def is_snapshot_of(revision: Mapping[str, Any], owner: Mapping[str, Any]) -> boo
     return isinstance(template, dict) and comparable_template(template) == comparable_template(wanted)
 
 
-def template_hash(owner: Mapping[str, Any], collisions: int) -> str:
+def template_hash(owner: ObjView, collisions: int) -> str:
     """Return a short hash of the current template. `collisions` changes it after a name collision."""
     text = orjson.dumps([snapshot(owner), collisions], option=orjson.OPT_SORT_KEYS)
     number = int.from_bytes(hashlib.sha256(text).digest()[:8], "big")
@@ -57,7 +56,7 @@ def template_hash(owner: Mapping[str, Any], collisions: int) -> str:
     return letters
 
 
-def new_revision(owner: Mapping[str, Any], number: int, collisions: int) -> Obj:
+def new_revision(owner: ObjView, number: int, collisions: int) -> Obj:
     """Build the ControllerRevision of the current template."""
     name = template_hash(owner, collisions)
     labels = labels_of(owner["spec"].get("template") or {})
@@ -82,14 +81,14 @@ def _with_sorted_keys(data: Obj) -> Obj:
     return ordered
 
 
-def hash_of(revision: Mapping[str, Any]) -> str:
+def hash_of(revision: ObjView) -> str:
     """Return a revision's hash, or its name if it has no hash label."""
     labels = labels_of(revision)
     return str(labels.get(HASH_LABEL) or labels.get(NAME_HASH_LABEL) or revision["metadata"]["name"])
 
 
 def plan_revisions(
-    owner: Mapping[str, Any], existing: Sequence[Obj], used: set[str], collisions: int, limit: int
+    owner: ObjView, existing: Sequence[Obj], used: set[str], collisions: int, limit: int
 ) -> RevisionPlan:
     """Find or create the current template's revision, and drop unused revisions beyond the history limit.
 

@@ -1,9 +1,6 @@
 """Matches Services and pods by selector."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.aio import each
 from windlass.client import Informer, own_key
 from windlass.objects import Selection, from_labels
@@ -14,13 +11,13 @@ NODE_COST = 4
 """The cost of looking up a pod's Node, for `each`."""
 
 
-def selects_pods(service: Mapping[str, Any]) -> bool:
+def selects_pods(service: ObjView) -> bool:
     """Return whether a Service's endpoints are computed from its selector."""
     spec = service.get("spec") or {}
     return bool(spec.get("selector")) and spec.get("type") != "ExternalName"
 
 
-def _selections(service: Mapping[str, Any]) -> list[Selection]:
+def _selections(service: ObjView) -> list[Selection]:
     if not selects_pods(service):
         return []
     return [Selection(from_labels(service["spec"]["selector"]), (service["metadata"]["namespace"],))]
@@ -59,7 +56,7 @@ class ServiceSelection:
         pods = self._pods.by_index(NODE_INDEX, node["metadata"]["name"])
         return [key for pod in pods for key in self.services_of(pod)]
 
-    async def pods_of(self, service: Mapping[str, Any]) -> list[Obj]:
+    async def pods_of(self, service: ObjView) -> list[Obj]:
         """Return the pods of a Service that `selects_pods`, except those of a deleted Node.
 
         Those still look ready, because nothing reports their status, until they are collected 40 seconds later.

@@ -4,12 +4,11 @@ They are checked on the store's watch, which misses no commit.
 """
 
 import asyncio
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 import orjson
 
-from windlass import Change, ChangeType, Obj, Progress, Store
+from windlass import Change, ChangeType, Obj, ObjView, Progress, Store
 from windlass.apimachinery.meta import is_terminal
 from windlass.objects import from_label_selector
 from windlass_kinds.objects.pods import CPU, matches_node, pod_requests, resource_amount
@@ -97,6 +96,6 @@ def _avoids(pod: Obj, other: Obj) -> bool:
     )
 
 
-def cpu_of(pod: Mapping[str, Any]) -> int:
+def cpu_of(pod: ObjView) -> int:
     """Return the CPU that a pod requests, or 0 if it has terminated."""
     return 0 if is_terminal(pod) else pod_requests(pod["spec"]).get(CPU, 0)

@@ -2,10 +2,9 @@
 
 import asyncio
 import shlex
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
-from windlass import RuntimeDriverError
+from windlass import ObjView, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ConnectionSimulating, ExecTimeoutError, RuntimeDriver
 from windlass_hostagent.pods.config.env import EnvError, expand_all
 from windlass_hostagent.pods.probes.dial import probe_tcp, target_host
@@ -59,7 +58,7 @@ async def _run_command(
 
 
 async def probe_once(
-    runtime: RuntimeDriver, spec: ProbeSpec, container: Mapping[str, Any], container_id: str, ip: str
+    runtime: RuntimeDriver, spec: ProbeSpec, container: ObjView, container_id: str, ip: str
 ) -> Outcome:
     """Run a probe once. Failures of the pod are returned, not raised."""
     handler = spec.handler

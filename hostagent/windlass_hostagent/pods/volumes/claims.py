@@ -1,9 +1,6 @@
 """Checks that a pod may use the volume behind its claim, with the kubelet's error messages. Pure."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Obj, VolumeDriverError
+from windlass import Obj, ObjView, VolumeDriverError
 from windlass.apimachinery.meta import is_being_deleted
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pod_fields import declared_containers
@@ -33,7 +30,7 @@ def check_claim(pod: Obj, volume: Obj, name: str, claim: Obj | None) -> str:
     return str(claim["spec"]["volumeName"])
 
 
-def check_volume(pod: Obj, volume: Obj, claim: Mapping[str, Any], found: Obj | None) -> Obj:
+def check_volume(pod: Obj, volume: Obj, claim: ObjView, found: Obj | None) -> Obj:
     """Return a claim's PersistentVolume, after checking its `claimRef` and its volume mode.
 
     Raises ClaimError.

@@ -3,12 +3,9 @@
 Every field is validated and copied, so that one faulty server cannot break the combined document.
 """
 
-from collections.abc import Mapping
-from typing import Any
-
 import orjson
 
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 
 
 def read_resources(body: bytes, group: str, version: str) -> list[Obj]:
@@ -32,11 +29,11 @@ def read_resources(body: bytes, group: str, version: str) -> list[Obj]:
     return list(found.values())
 
 
-def _collection(listed: Mapping[str, Any]) -> Obj:
+def _collection(listed: ObjView) -> Obj:
     more = {key: _texts(listed, key) for key in ("shortNames", "categories") if listed.get(key)}
     scope = "Namespaced" if listed.get("namespaced") else "Cluster"
     return {"scope": scope, "singularResource": str(listed.get("singularName") or ""), **more}
 
 
-def _texts(listed: Mapping[str, Any], key: str) -> list[str]:
+def _texts(listed: ObjView, key: str) -> list[str]:
     return [str(value) for value in listed.get(key) or ()]

@@ -1,14 +1,13 @@
 """Signs approved CertificateSigningRequests in every API server that has the CA key."""
 
 import base64
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import timedelta
 from pathlib import Path
-from typing import Any
 
 from windlass.aio.fairness import each
 from windlass.apimachinery.names import API_SERVER_USER
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apiserver.context import Server
 from windlass.certificates import is_rotating
 from windlass.clock import housekeeping, rfc3339
@@ -36,7 +35,7 @@ KEY_USAGES = frozenset({"digital signature", "key encipherment"})
 log = get_logger(__name__)
 
 
-def is_due(obj: Mapping[str, Any]) -> bool:
+def is_due(obj: ObjView) -> bool:
     """Return whether a request is waiting for one of the built-in signers. Pure."""
     decided = conditions_of(obj)
     done = (obj.get("status") or {}).get("certificate") or "Failed" in decided or "Denied" in decided
@@ -61,7 +60,7 @@ class CertificateSigner:
                 if is_due(obj):
                     await self._reconcile(obj)
 
-    async def _reconcile(self, obj: Mapping[str, Any]) -> None:
+    async def _reconcile(self, obj: ObjView) -> None:
         """Write the certificate, or a Failed condition."""
         name = obj["metadata"]["name"]
         try:
@@ -83,7 +82,7 @@ class CertificateSigner:
         except (ApiError, StoreUnavailableError, UnknownOutcomeError) as error:
             log.warning("certificate_not_written", name=name, error=str(error))
 
-    def _sign(self, spec: Mapping[str, Any]) -> bytes:
+    def _sign(self, spec: ObjView) -> bytes:
         from windlass.auth.pki import CertificateAuthority  # noqa: PLC0415 - imports cryptography, which is slow
 
         usages = spec.get("usages") or ()

@@ -3,14 +3,13 @@
 import asyncio
 import random
 import socket
-from collections.abc import Mapping
-from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from windlass.api.config import ApiConfig
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import ApiResponse, Response, Upgraded, warning_headers
 from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.types import ObjView
 from windlass.errors import BadRequestError, UnavailableError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.authn import ObjectReader
@@ -49,7 +48,7 @@ class ProxyHandler:
 
     async def _forward(self, request: ApiRequest, registry: Registry, path: str) -> Response:
         target = parse_name(request.parsed_path.name)
-        obj: Mapping[str, Any] = (await registry.get(request.parsed_path.namespace, target.name)).obj
+        obj: ObjView = (await registry.get(request.parsed_path.namespace, target.name)).obj
         if not request.parsed_path.tail and request.method in ("GET", "HEAD") and not request.is_websocket:
             return _with_slash(request)
         prefix = quote(request.parsed_path.text.removesuffix(request.parsed_path.tail), safe="/:")
@@ -73,7 +72,7 @@ class ProxyHandler:
         # As in Kubernetes, a pod's certificate is not verified.
         return await self._proxy.forward(request, ProxyTarget(origin, path, query, tls=False, prefix=prefix))
 
-    def _service_origin(self, service: Mapping[str, Any], target: ProxyName) -> str:
+    def _service_origin(self, service: ObjView, target: ProxyName) -> str:
         namespace = service["metadata"]["namespace"]
         slices = [
             piece
@@ -82,7 +81,7 @@ class ProxyHandler:
         ]
         return random.choice(service_origins(service, slices, target, self._is_pod))  # noqa: S311 - no secret
 
-    def _is_pod(self, reference: Mapping[str, Any] | None, address: str) -> bool:
+    def _is_pod(self, reference: ObjView | None, address: str) -> bool:
         """Return whether an endpoint's address belongs to the pod that it refers to, and that pod is not simulated."""
         if reference is None or reference.get("kind") != "Pod":
             return False

@@ -4,24 +4,21 @@ The synchronous functions use `convert_now`, so call them in a synchronous `vali
 All raise ApiError if a conversion fails.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import fields
-from typing import Any
 
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.registry.backend import CacheReader
 from windlass.registry.conversion import convert, convert_now, with_changes
 from windlass_api.dynamic_admission.matching import ConvertedRequest, matches_rule
 
-Part = Mapping[str, Any]
 
-
-def in_version_of(rules: Sequence[Part], request: AdmissionRequest) -> AdmissionRequest:
+def in_version_of(rules: Sequence[ObjView], request: AdmissionRequest) -> AdmissionRequest:
     """Return a write in the first version that a matching rule names, or itself if one names the write's own."""
     if request.kind_api_version or any(matches_rule(rule, request, exact=True) for rule in rules):
         return request
@@ -52,7 +49,7 @@ async def converted_back(changed: Obj, shown: AdmissionRequest, request: Admissi
     return result
 
 
-def read_as(resource: Resource, stored: Sequence[Part], reader: ObjectReader) -> Sequence[Part]:
+def read_as(resource: Resource, stored: Sequence[ObjView], reader: ObjectReader) -> Sequence[ObjView]:
     """Return a reader's objects in the version of `resource`."""
     if all(obj.get("apiVersion") == resource.api_version for obj in stored):
         return stored

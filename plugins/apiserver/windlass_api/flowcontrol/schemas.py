@@ -2,13 +2,12 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from windlass.aio.turns import Turns
 from windlass.api.config import ApiConfig
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.caches import bounded_cache
 from windlass.plugin.interfaces.authn import ACCOUNT_PREFIX, Attributes
 from windlass.store.cache.watchcache import KindCache, WatchCache
@@ -25,7 +24,7 @@ administrator's.
 """
 QUEUE_TIME_SHARE = 0.25
 """The share of the request timeout that a request may wait for a seat, as in Kubernetes."""
-Rule = Mapping[str, Any]
+Rule = ObjView
 
 
 @dataclass(slots=True, eq=False)

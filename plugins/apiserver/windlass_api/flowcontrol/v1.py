@@ -14,7 +14,7 @@ from windlass.apimachinery.names import validate_dns1123_label
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import FLOWSCHEMAS, PRIORITYLEVELCONFIGURATIONS
@@ -235,7 +235,7 @@ class FlowControlStrategy(Strategy, ABC):
         return missing + duplicates("status.conditions", types, "type")
 
     @abstractmethod
-    def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
+    def validate_spec(self, name: str | None, spec: ObjView) -> Iterator[FieldError]:
         """Check across the fields of the spec."""
 
     def warnings(self, obj: Obj) -> list[str]:
@@ -281,7 +281,7 @@ class FlowSchemaStrategy(FlowControlStrategy):
         Column("MissingPL", _is_dangling, description="Whether its priority level does not exist."),
     )
 
-    def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
+    def validate_spec(self, name: str | None, spec: ObjView) -> Iterator[FieldError]:
         """Check each rule's subjects and resources."""
         if spec.get("matchingPrecedence") == 1 and name != EXEMPT:
             yield invalid("spec.matchingPrecedence", 1, "only the schema named 'exempt' may have matchingPrecedence 1")
@@ -289,7 +289,7 @@ class FlowSchemaStrategy(FlowControlStrategy):
             yield from _validate_rule(rule, f"spec.rules[{index}]")
 
 
-def _validate_rule(rule: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+def _validate_rule(rule: ObjView, path: str) -> Iterator[FieldError]:
     if not rule.get("resourceRules") and not rule.get("nonResourceRules"):
         yield required(path, "at least one of resourceRules and nonResourceRules has to be non-empty")
     for index, subject in enumerate(rule.get("subjects") or ()):
@@ -320,9 +320,7 @@ def _validate_values(name: str, values: list[str], path: str) -> Iterator[FieldE
             yield invalid(f"{path}[{index}]", value, detail)
 
 
-def _only(
-    obj: Mapping[str, Any], chosen: str | None, fields: Mapping[str, str], path: str, what: str
-) -> Iterator[FieldError]:
+def _only(obj: ObjView, chosen: str | None, fields: Mapping[str, str], path: str, what: str) -> Iterator[FieldError]:
     """Require the field for the type, and forbid the others. The schema reports a missing type."""
     for name, field in fields.items() if chosen else ():
         if name == chosen and obj.get(field) is None:
@@ -331,7 +329,7 @@ def _only(
             yield forbidden(f"{path}.{field}", f"{field} is forbidden when {what} is not '{name}'")
 
 
-def _limited(obj: Obj) -> Mapping[str, Any]:
+def _limited(obj: Obj) -> ObjView:
     return spec_of(obj).get("limited") or {}
 
 
@@ -371,7 +369,7 @@ class PriorityLevelStrategy(FlowControlStrategy):
         ignored = ["spec.limited.borrowingLimitPercent: has no effect: a level never exceeds its nominal seats"]
         return super().warnings(obj) + (ignored if borrows else [])
 
-    def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
+    def validate_spec(self, name: str | None, spec: ObjView) -> Iterator[FieldError]:
         """Check that the fields match the type, and that only `exempt` is unlimited."""
         kind = spec.get("type")
         yield from _only(spec, kind, {"Exempt": "exempt", "Limited": "limited"}, "spec", "type")

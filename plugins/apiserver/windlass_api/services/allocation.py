@@ -1,14 +1,13 @@
 """Allocate a Service's cluster IPs and node ports before its commit, and release them after its deletion."""
 
-from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from typing import Any
 
 from windlass.apimachinery.field_errors import invalid as invalid_field
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.names import canonical_ip
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apiserver.context import Server
 from windlass.errors import FieldError, InternalServerError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
@@ -39,7 +38,7 @@ ReservationKey = tuple[str, str]
 """A reservation's resource (`clusterips` or `nodeports`) and its value."""
 
 
-def reservation_keys(service: Mapping[str, Any] | None) -> set[ReservationKey]:
+def reservation_keys(service: ObjView | None) -> set[ReservationKey]:
     """Return the addresses and ports that a Service uses. Pure."""
     spec = (service or {}).get("spec") or {}
     if spec.get("type") == "ExternalName":
@@ -108,7 +107,7 @@ class _Allocation:
         self._dry_run = write.dry_run
         self.fresh: dict[ReservationKey, Reservation] = {}
 
-    async def fill(self, service: Obj, old: Mapping[str, Any] | None) -> None:
+    async def fill(self, service: Obj, old: ObjView | None) -> None:
         """Set clusterIP(s), node ports and the health check's port where the type has them."""
         spec = service["spec"]
         if spec.get("type") == "ExternalName":

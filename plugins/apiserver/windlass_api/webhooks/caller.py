@@ -2,18 +2,16 @@
 
 import base64
 import ssl
-from collections.abc import Mapping
-from typing import Any
 
 from windlass.admission.webhook_redirects import REDIRECTS
 from windlass.aio.fairness import preload
+from windlass.apimachinery.types import ObjView
 from windlass.caches import bounded_cache
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.tls import client_context
 from windlass_api.service_address import ServiceError, address_of, certified_name
 from windlass_api.webhooks.review import WebhookError
 
-Part = Mapping[str, Any]
 MAX_RESPONSE_BYTES = 3 << 20
 
 
@@ -29,7 +27,7 @@ def _tls_context(bundle: str) -> ssl.SSLContext:
         raise WebhookError(f"unable to load root certificates from caBundle: {error}") from None
 
 
-async def call_webhook(client: Part, body: bytes, seconds: float, reader: ObjectReader) -> bytes:
+async def call_webhook(client: ObjView, body: bytes, seconds: float, reader: ObjectReader) -> bytes:
     """Post a review and return the response body.
 
     Raises WebhookError on a timeout, an error status or an oversized body.
@@ -38,7 +36,7 @@ async def call_webhook(client: Part, body: bytes, seconds: float, reader: Object
         return await _post(target, body, seconds, reader)
 
 
-async def _post(client: Part, body: bytes, seconds: float, reader: ObjectReader) -> bytes:
+async def _post(client: ObjView, body: bytes, seconds: float, reader: ObjectReader) -> bytes:
     await preload("aiohttp")
     import aiohttp  # noqa: PLC0415 - a server without webhooks never needs it
 
@@ -72,7 +70,7 @@ async def _post(client: Part, body: bytes, seconds: float, reader: ObjectReader)
     return bytes(received)
 
 
-def webhook_url(client: Part, reader: ObjectReader) -> tuple[str, str | None]:
+def webhook_url(client: ObjView, reader: ObjectReader) -> tuple[str, str | None]:
     """Return the URL to post to, and the name that the server's certificate must have if it is not the URL's."""
     service = client.get("service")
     if service is None:

@@ -1,8 +1,7 @@
 """Select the webhooks for a write, call them in order, and apply their responses."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from functools import partial
-from typing import Any
 
 import orjson
 
@@ -11,6 +10,7 @@ from windlass.aio import every
 from windlass.aio.fairness import is_large, offload, offload_if_costly
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.status import from_status
+from windlass.apimachinery.types import ObjView
 from windlass.apis.resources import MUTATINGWEBHOOKCONFIGURATIONS, VALIDATINGWEBHOOKCONFIGURATIONS
 from windlass.errors import ApiError, InternalServerError
 from windlass.logs import get_logger
@@ -21,7 +21,6 @@ from windlass_api.dynamic_admission.versions import converted_back, in_version_o
 from windlass_api.webhooks.caller import call_webhook
 from windlass_api.webhooks.review import Response, WebhookError, build_review, patched, read_response
 
-Part = Mapping[str, Any]
 MUTATING = MUTATINGWEBHOOKCONFIGURATIONS.qualified
 VALIDATING = VALIDATINGWEBHOOKCONFIGURATIONS.qualified
 log = get_logger(__name__)
@@ -42,7 +41,7 @@ class MutatingWebhooks:
         """
         if not request.reader.list(MUTATING):
             return False
-        reinvocable: list[tuple[Part, bytes]] = []
+        reinvocable: list[tuple[ObjView, bytes]] = []
         changed = False
         for webhook in _matching_webhooks(MUTATING, request):
             shown = await _shown_to(webhook, request)
@@ -53,7 +52,7 @@ class MutatingWebhooks:
         return SecondPass(changed, partial(_reinvoke, reinvocable, request)) if reinvocable else changed
 
 
-async def _reinvoke(reinvocable: list[tuple[Part, bytes]], request: AdmissionRequest) -> bool:
+async def _reinvoke(reinvocable: list[tuple[ObjView, bytes]], request: AdmissionRequest) -> bool:
     """Call the webhooks after whose first call the object has changed. Return whether one changed it again."""
     changed = False
     for webhook, after_call in reinvocable:
@@ -80,7 +79,7 @@ class ValidatingWebhooks:
             await every(*calls)
 
 
-async def _shown_to(webhook: Part, request: AdmissionRequest) -> AdmissionRequest | None:
+async def _shown_to(webhook: ObjView, request: AdmissionRequest) -> AdmissionRequest | None:
     """Return the write in the version that a webhook receives, or None if the webhook is skipped."""
     try:
         shown = await with_conversions(lambda: offload_if_costly(in_version_of, webhook["rules"], request))
@@ -90,7 +89,7 @@ async def _shown_to(webhook: Part, request: AdmissionRequest) -> AdmissionReques
     return shown if await _matches_conditions(webhook, shown) else None
 
 
-async def _mutate(webhook: Part, shown: AdmissionRequest, request: AdmissionRequest) -> bool:
+async def _mutate(webhook: ObjView, shown: AdmissionRequest, request: AdmissionRequest) -> bool:
     response = await _call(webhook, shown)
     if response is None or not response.patch or shown.obj is None:
         return False
@@ -104,7 +103,7 @@ async def _mutate(webhook: Part, shown: AdmissionRequest, request: AdmissionRequ
     return True
 
 
-async def _call(webhook: Part, request: AdmissionRequest) -> Response | None:
+async def _call(webhook: ObjView, request: AdmissionRequest) -> Response | None:
     """Call one webhook. Return None for a failure that its policy ignores. Raises if it denies the write."""
     uid = new_uid()
     body = build_review(request, uid, webhook["admissionReviewVersions"])
@@ -125,7 +124,7 @@ def _encoded(request: AdmissionRequest) -> bytes:
     return orjson.dumps(request.obj)
 
 
-def _matching_webhooks(resource: str, request: AdmissionRequest) -> Iterator[Part]:
+def _matching_webhooks(resource: str, request: AdmissionRequest) -> Iterator[ObjView]:
     """Yield the webhooks whose rules and selectors match the write, ordered by their configuration's name."""
     if is_exempt(request):
         return
@@ -137,7 +136,7 @@ def _matching_webhooks(resource: str, request: AdmissionRequest) -> Iterator[Par
                 yield webhook
 
 
-async def _matches_conditions(webhook: Part, request: AdmissionRequest) -> bool:
+async def _matches_conditions(webhook: ObjView, request: AdmissionRequest) -> bool:
     """Evaluate the match conditions. A false one skips the webhook, and an error is handled by the failure policy."""
     conditions = webhook.get("matchConditions")
     if not conditions:
@@ -157,7 +156,7 @@ def _first_failure(expressions: list[str], request: AdmissionRequest) -> str | b
     return first_failure(expressions, inputs)
 
 
-def _fail(webhook: Part, error: WebhookError) -> None:
+def _fail(webhook: ObjView, error: WebhookError) -> None:
     """Reject the write, or only log the failure if the failure policy is Ignore."""
     if webhook.get("failurePolicy") != "Ignore":
         text = f'Internal error occurred: failed calling webhook "{webhook["name"]}": failed to call webhook: {error}'
@@ -165,7 +164,7 @@ def _fail(webhook: Part, error: WebhookError) -> None:
     log.warning("webhook_failed", webhook=webhook["name"], error=str(error))
 
 
-def denial_error(name: str, status: Part) -> ApiError:
+def denial_error(name: str, status: ObjView) -> ApiError:
     """Return the API error for a webhook's denial."""
     content = status.get("message") or status.get("reason")
     text = f'admission webhook "{name}" denied the request' + (f": {content}" if content else " without explanation")

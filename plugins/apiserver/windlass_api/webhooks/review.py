@@ -1,14 +1,13 @@
 """Build AdmissionReview requests and parse the responses. Pure."""
 
 import binascii
-from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import orjson
 
 from windlass.apimachinery.decoding.nulls import null_fields, with_nulls
 from windlass.apimachinery.patches.patch import apply_json_patch
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.errors import ApiError
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass_api.dynamic_admission.matching import IDENTITY, request_attributes
@@ -24,7 +23,7 @@ class Response(NamedTuple):
     """A webhook's parsed response."""
 
     allowed: bool
-    status: Mapping[str, Any]
+    status: ObjView
     patch: list[Any]
     warnings: list[str]
 

@@ -4,11 +4,10 @@ A search costs as much as the node has pods, and each pod that starts causes one
 checked first. Only its name is remembered, never the decision.
 """
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any
 
+from windlass.apimachinery.types import ObjView
 from windlass.caches import transient
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass_auth.authorizers.node_storage import pods_of
@@ -42,7 +41,7 @@ def is_referenced(resource: str, namespace: str, name: str, node: str, reader: O
     return False
 
 
-def _refers_to(pod: Mapping[str, Any], resource: str, name: str) -> bool:
+def _refers_to(pod: ObjView, resource: str, name: str) -> bool:
     if resource == "serviceaccounts":
         return bool(pod["spec"].get("serviceAccountName") == name)
     return name in set(referenced_names(pod["spec"], resource))

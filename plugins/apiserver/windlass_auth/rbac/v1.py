@@ -1,6 +1,5 @@
 """rbac.authorization.k8s.io/v1: roles and role bindings."""
 
-from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
@@ -9,7 +8,7 @@ from windlass.apimachinery.field_errors import invalid, invalid_each, not_suppor
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE, CREATED_AT
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, ROLEBINDINGS, ROLES
@@ -133,7 +132,7 @@ class RoleStrategy(RbacStrategy):
         return found
 
 
-def _validate_rule(rule: Mapping[str, Any], path: str, *, namespaced: bool) -> list[FieldError]:
+def _validate_rule(rule: ObjView, path: str, *, namespaced: bool) -> list[FieldError]:
     found = [] if rule.get("verbs") else [required(f"{path}.verbs", "verbs must contain at least one value")]
     urls = rule.get("nonResourceURLs")
     if urls:
@@ -215,7 +214,7 @@ class BindingStrategy(RbacStrategy):
         return [invalid("roleRef", new["roleRef"], "cannot change roleRef")]
 
 
-def _validate_subject(subject: Mapping[str, Any], path: str, *, namespaced: bool) -> list[FieldError]:
+def _validate_subject(subject: ObjView, path: str, *, namespaced: bool) -> list[FieldError]:
     kind = subject["kind"]
     name = subject["name"]
     group = subject.get("apiGroup", "")

@@ -1,8 +1,5 @@
 """Access reviews and SelfSubjectReview. They are evaluated by the server's authorizers and never stored."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from windlass.aio.fairness import offload
 from windlass.api.http.body import read_body
 from windlass.api.http.request import ApiRequest
@@ -11,7 +8,7 @@ from windlass.api.resources.endpoints import RawResource
 from windlass.api.resources.handler import creation_context
 from windlass.apimachinery.decoding.nulls import with_nulls
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apiserver.context import Server
 from windlass.auth.chain import AuthorizerChain
 from windlass.clock import Clock, rfc3339
@@ -95,7 +92,7 @@ class ReviewHandler:
         return status | ({"evaluationError": rules.incomplete} if rules.incomplete else {})
 
 
-def attributes_of(spec: Mapping[str, Any], user: UserInfo) -> Attributes:
+def attributes_of(spec: ObjView, user: UserInfo) -> Attributes:
     """Return the attributes of the action that a review checks."""
     requested = spec.get("resourceAttributes")
     if requested is None:
@@ -108,7 +105,7 @@ def attributes_of(spec: Mapping[str, Any], user: UserInfo) -> Attributes:
     return Attributes(user, **fields, field_selector=_field_selector(requested.get("fieldSelector") or {}))
 
 
-def _field_selector(selector: Mapping[str, Any]) -> str:
+def _field_selector(selector: ObjView) -> str:
     conditions = [
         f"{requirement['key']}={requirement['values'][0]}"
         for requirement in selector.get("requirements") or ()

@@ -1,6 +1,5 @@
 """`serviceaccounts/NAME/token`, and the documents for verifying service account tokens."""
 
-from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -17,7 +16,7 @@ from windlass.api.resources.endpoints import RawSubresource, kinds_with
 from windlass.api.resources.handler import context_of
 from windlass.apimachinery.decoding.nulls import with_nulls
 from windlass.apimachinery.names import LEGACY_ISSUER
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apiserver.context import Server
 from windlass.auth.service_accounts.algorithm import ALGORITHM
 from windlass.clock import rfc3339
@@ -71,7 +70,7 @@ class Bound(NamedTuple):
     """An object that a token is bound to; `key` is its claim."""
 
     key: str
-    obj: Mapping[str, Any]
+    obj: ObjView
 
 
 class TokenRequestHandler:
@@ -114,7 +113,7 @@ class TokenRequestHandler:
         issued = {**token_request, "metadata": metadata, "status": status}
         return json_response(with_nulls(issued), 201, context.warnings)
 
-    def _issue(self, account: Mapping[str, Any], spec: Obj, bound: Bound | None) -> Obj:
+    def _issue(self, account: ObjView, spec: Obj, bound: Bound | None) -> Obj:
         """Return the status. The audience LEGACY_ISSUER selects a token for storing in the bound Secret."""
         namespace, name, uid = (account["metadata"][key] for key in ("namespace", "name", "uid"))
         if bound is not None and bound.key == "secret" and spec["audiences"] == [LEGACY_ISSUER]:
@@ -148,7 +147,7 @@ class TokenRequestHandler:
         await validate(backend, request)
         return token_request
 
-    def _bound(self, spec: Obj, account: Mapping[str, Any]) -> Bound | None:
+    def _bound(self, spec: Obj, account: ObjView) -> Bound | None:
         ref = spec.get("boundObjectRef")
         if ref is None:
             return None
@@ -174,7 +173,7 @@ class TokenRequestHandler:
             )
         return Bound(ref["kind"].lower(), obj)
 
-    def _private_claims(self, account: Mapping[str, Any], bound: Bound | None) -> dict[str, Any]:
+    def _private_claims(self, account: ObjView, bound: Bound | None) -> dict[str, Any]:
         claims = {"serviceaccount": _reference(account)}
         if bound is None:
             return claims
@@ -239,5 +238,5 @@ def _check_node(user: UserInfo, ref: Obj, namespace: str, reader: ObjectReader) 
         raise ForbiddenError(f"node {node} requested a token for a pod that has been replaced")
 
 
-def _reference(obj: Mapping[str, Any]) -> dict[str, str]:
+def _reference(obj: ObjView) -> dict[str, str]:
     return {"name": obj["metadata"]["name"], "uid": obj["metadata"]["uid"]}

@@ -1,11 +1,9 @@
 """The form of metrics in the annotations of an autoscaling/v1 autoscaler: flat, with the amounts beside the name."""
 
-from collections.abc import Mapping
 from typing import Any
 
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 
-Part = Mapping[str, Any]
 AMOUNTS = {"averageUtilization": "Utilization", "averageValue": "AverageValue", "value": "Value"}
 """The amounts of a v2 target, and the type of the target that the first one present implies."""
 ORDER = (
@@ -33,12 +31,12 @@ def _selector_name(source: str) -> str:
     return "metricSelector" if source == "external" else "selector"
 
 
-def flattened(metric: Part, side: str) -> Obj:
+def flattened(metric: ObjView, side: str) -> Obj:
     """Return the v1 form of a v2 metric."""
     return {key: _flatten(key, value, side) if isinstance(value, dict) else value for key, value in metric.items()}
 
 
-def _flatten(source: str, part: Part, side: str) -> Obj:
+def _flatten(source: str, part: ObjView, side: str) -> Obj:
     amounts = part.get(side) or {}
     identity = part.get("metric") or {}
     always = {"object": "value", "pods": "averageValue"}.get(source)
@@ -62,7 +60,7 @@ def _flatten(source: str, part: Part, side: str) -> Obj:
     }
 
 
-def nested(metric: Part, side: str) -> Obj:
+def nested(metric: ObjView, side: str) -> Obj:
     """Return the v2 form of a v1 metric. A metric that has the v2 form already is returned as it is."""
     return {key: _nest(key, value, side) if isinstance(value, dict) else value for key, value in metric.items()}
 

@@ -1,22 +1,19 @@
 """Validation of autoscalers. Pure."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from windlass.apimachinery.checks import dns_label
 from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.quantity import compare, parse_quantity
+from windlass.apimachinery.types import ObjView
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.resource_validation import validate_resource_name
 from windlass_kinds.rules.autoscaling import SOURCES
 
 LONGEST_WINDOW_SECONDS = 3600
 LONGEST_PERIOD_SECONDS = 1800
-Part = Mapping[str, Any]
 
 
-def validate_spec(spec: Part) -> list[FieldError]:
+def validate_spec(spec: ObjView) -> list[FieldError]:
     """Check a spec whose fields have the right types and defaults."""
     found: list[FieldError] = []
     least = spec.get("minReplicas")
@@ -36,7 +33,7 @@ def validate_spec(spec: Part) -> list[FieldError]:
     return found
 
 
-def _reference(reference: Part, path: str) -> list[FieldError]:
+def _reference(reference: ObjView, path: str) -> list[FieldError]:
     found = []
     for name in ("kind", "name"):
         value = reference.get(name) or ""
@@ -51,7 +48,7 @@ def _reference(reference: Part, path: str) -> list[FieldError]:
     return found
 
 
-def _target_group(target: Part, path: str) -> list[FieldError]:
+def _target_group(target: ObjView, path: str) -> list[FieldError]:
     """ReplicationController is the only kind of the core group that can be scaled."""
     version = target.get("apiVersion") or ""
     if version.rpartition("/")[0] or target.get("kind") == "ReplicationController":
@@ -59,7 +56,7 @@ def _target_group(target: Part, path: str) -> list[FieldError]:
     return [invalid(path, version, "apiVersion must specify API group, as in apps/v1")]
 
 
-def _metric(metric: Part, path: str) -> list[FieldError]:
+def _metric(metric: ObjView, path: str) -> list[FieldError]:
     wanted = SOURCES.get(metric.get("type") or "")
     if not metric.get("type"):
         return [required(f"{path}.type", "must specify a metric source type")]
@@ -72,7 +69,7 @@ def _metric(metric: Part, path: str) -> list[FieldError]:
     return found + _source(metric["type"], metric[wanted], f"{path}.{wanted}")
 
 
-def _source(kind: str, source: Part, path: str) -> list[FieldError]:
+def _source(kind: str, source: ObjView, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     if kind == "Object":
         found += _reference(source["describedObject"], f"{path}.describedObject")
@@ -93,7 +90,7 @@ def _source(kind: str, source: Part, path: str) -> list[FieldError]:
     return found + _target(source["target"], f"{path}.target") + _amount(kind, source["target"], f"{path}.target")
 
 
-def _target(target: Part, path: str) -> list[FieldError]:
+def _target(target: ObjView, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     if not target.get("type"):
         found.append(required(f"{path}.type", "must specify a metric target type"))
@@ -107,7 +104,7 @@ def _target(target: Part, path: str) -> list[FieldError]:
     return found
 
 
-def _amount(kind: str, target: Part, path: str) -> list[FieldError]:
+def _amount(kind: str, target: ObjView, path: str) -> list[FieldError]:
     """Check that the target has the values that the metric's type requires."""
     average = target.get("averageValue")
     value = target.get("value")
@@ -134,13 +131,13 @@ def _amount(kind: str, target: Part, path: str) -> list[FieldError]:
     return []
 
 
-def _tolerance(rules: Part, path: str) -> list[FieldError]:
+def _tolerance(rules: ObjView, path: str) -> list[FieldError]:
     if parse_quantity(rules.get("tolerance", "0")) < 0:
         return [invalid(f"{path}.tolerance", rules["tolerance"], "must be greater than or equal to 0")]
     return []
 
 
-def _rules(rules: Part, path: str) -> list[FieldError]:
+def _rules(rules: ObjView, path: str) -> list[FieldError]:
     found = _tolerance(rules, path)
     window = rules.get("stabilizationWindowSeconds")
     if window is not None and window < 0:
@@ -157,7 +154,7 @@ def _rules(rules: Part, path: str) -> list[FieldError]:
     return found
 
 
-def _policy(policy: Part, path: str) -> list[FieldError]:
+def _policy(policy: ObjView, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     if policy["type"] not in ("Pods", "Percent"):
         found.append(not_supported(f"{path}.type", policy["type"], ("Pods", "Percent")))

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any
 
 from windlass.apimachinery.durations import human
 from windlass.apimachinery.field_errors import forbidden, invalid
@@ -10,7 +9,7 @@ from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.schema import Bytes, Int, ListOf, MapOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS
@@ -64,7 +63,7 @@ class CertificateSigningRequest(ApiObject):
     status = Nested("Approval state and the issued certificate.", CertificateSigningRequestStatus)
 
 
-def conditions_of(obj: Mapping[str, Any]) -> dict[str, Obj]:
+def conditions_of(obj: ObjView) -> dict[str, Obj]:
     """Return a request's conditions by type."""
     return {condition["type"]: condition for condition in (obj.get("status") or {}).get("conditions") or ()}
 

@@ -1,18 +1,15 @@
 """What the eviction API and the disruption controller share about a PodDisruptionBudget."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from windlass.apimachinery.meta import labels_of, set_condition
 from windlass.apimachinery.selectors import from_label_selector
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 
 ALWAYS_ALLOW = "AlwaysAllow"
 DISRUPTION_ALLOWED = "DisruptionAllowed"
 SYNC_FAILED = "SyncFailed"
 
 
-def covers(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
+def covers(budget: ObjView, pod: ObjView) -> bool:
     """Return whether a PodDisruptionBudget selects a pod."""
     metadata = pod["metadata"]
     selector = (budget.get("spec") or {}).get("selector")
@@ -20,7 +17,7 @@ def covers(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
     return same and from_label_selector(selector).matches(labels_of(pod))
 
 
-def disruption_condition(status: Mapping[str, Any], generation: int, now: str) -> list[Obj]:
+def disruption_condition(status: ObjView, generation: int, now: str) -> list[Obj]:
     """Return the conditions of a status whose `disruptionsAllowed` was just counted."""
     allowed = int(status.get("disruptionsAllowed") or 0) > 0
     condition = {

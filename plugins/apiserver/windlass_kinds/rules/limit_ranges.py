@@ -1,10 +1,9 @@
 """Apply the defaults of a LimitRange and check its limits, with Kubernetes' messages. Pure."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
 
 from windlass.apimachinery.quantity import cpu_millis, int_value, parse_quantity
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_kinds.core.v1.pods.qos import qos_class
 from windlass_kinds.core.v1.pods.quantities import container_amounts, pod_amounts
 from windlass_kinds.core.v1.quota.limit_range import CLAIM, CONTAINER, POD
@@ -14,11 +13,11 @@ ANNOTATION = "kubernetes.io/limit-ranger"
 MAX_MILLI_VALUE = (2**63 - 1) // 1000
 
 
-def _items(limit_range: Mapping[str, Any], kind: str) -> Iterator[Mapping[str, Any]]:
+def _items(limit_range: ObjView, kind: str) -> Iterator[ObjView]:
     return (item for item in (limit_range.get("spec") or {}).get("limits") or () if item.get("type") == kind)
 
 
-def apply_defaults(pod: Obj, limit_range: Mapping[str, Any], *, is_resize: bool = False) -> None:
+def apply_defaults(pod: Obj, limit_range: ObjView, *, is_resize: bool = False) -> None:
     """Set the missing requests and limits of containers. List them in an annotation, unless the pod is resized."""
     requests: Obj = {}
     limits: Obj = {}
@@ -47,7 +46,7 @@ def _fill(container: Obj, field: str, defaults: Amounts, what: str) -> list[str]
     return [f"{', '.join(sorted(missing))} {what} {container['name']}"]
 
 
-def pod_problems(pod: Mapping[str, Any], limit_range: Mapping[str, Any]) -> list[str]:
+def pod_problems(pod: ObjView, limit_range: ObjView) -> list[str]:
     """Return a pod's violations of a LimitRange."""
     spec = pod["spec"]
     found: list[str] = []
@@ -59,7 +58,7 @@ def pod_problems(pod: Mapping[str, Any], limit_range: Mapping[str, Any]) -> list
     return found
 
 
-def claim_problems(claim: Mapping[str, Any], limit_range: Mapping[str, Any]) -> list[str]:
+def claim_problems(claim: ObjView, limit_range: ObjView) -> list[str]:
     """Return a claim's violations of a LimitRange. Only its requests are checked."""
     requests = ((claim.get("spec") or {}).get("resources") or {}).get("requests") or {}
     found: list[str] = []
@@ -71,7 +70,7 @@ def claim_problems(claim: Mapping[str, Any], limit_range: Mapping[str, Any]) -> 
     return found
 
 
-def _problems(item: Mapping[str, Any], requests: Amounts, limits: Amounts) -> Iterable[str]:
+def _problems(item: ObjView, requests: Amounts, limits: Amounts) -> Iterable[str]:
     kind = item["type"]
     for name, bound in (item.get("min") or {}).items():
         constraint = f"minimum {name} usage per {kind} is {bound}"

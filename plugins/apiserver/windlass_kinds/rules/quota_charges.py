@@ -8,7 +8,6 @@ import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
 
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.quantity import add, compare, from_decimal, parse_quantity
@@ -36,8 +35,8 @@ class ChargeRequest:
     """A write to charge. `old` is None on create. `write` distinguishes it from other writes to the same object."""
 
     sort: Sort
-    new: Mapping[str, Any]
-    old: Mapping[str, Any] | None
+    new: ObjView
+    old: ObjView | None
     now: datetime
     write: str = ""
     is_dry_run: bool = False
@@ -79,7 +78,7 @@ class Pending:
         return now.timestamp() - self.made > EXPIRES_SECONDS
 
 
-def pending_charges(quota: Mapping[str, Any]) -> list[Pending]:
+def pending_charges(quota: ObjView) -> list[Pending]:
     """Return the charges in a quota's annotation. Malformed content is ignored."""
     text = annotations_of(quota).get(PENDING)
     try:

@@ -1,6 +1,5 @@
 """snapshot.storage.k8s.io/v1: volume snapshots, compatible with Kubernetes' snapshot controller."""
 
-from collections.abc import Mapping
 from typing import Any
 
 from windlass.apimachinery import names
@@ -9,7 +8,7 @@ from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.schema import Bool, Int, MapOf, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
@@ -111,7 +110,7 @@ class VolumeSnapshotClass(ApiObject):
     parameters = MapOf("Driver-specific parameters.", Str("Value of the key."))
 
 
-def _part(obj: Mapping[str, Any], *path: str) -> Any:
+def _part(obj: ObjView, *path: str) -> Any:
     for key in path:
         obj = obj.get(key) or {}
     return obj or ""
@@ -130,7 +129,7 @@ def _readiness() -> Column:
     )
 
 
-def _one_of(source: Mapping[str, Any], first: str, second: str) -> list[FieldError]:
+def _one_of(source: ObjView, first: str, second: str) -> list[FieldError]:
     if bool(source.get(first)) != bool(source.get(second)):
         return []
     return [invalid("spec.source", dict(source), f"exactly one of {first} and {second} must be set")]

@@ -6,10 +6,9 @@ starts with one write to the Node, which fails if the node has begun to use the 
 VolumeAttachment deleted.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
-from windlass import AlreadyExistsError, Obj
+from windlass import AlreadyExistsError, Obj, ObjView
 from windlass.apis.resources import (
     CSIDRIVERS,
     NODES,
@@ -35,12 +34,12 @@ BLOCKED = (
 )
 
 
-def _volume_of(attachment: Mapping[str, Any]) -> list[str]:
+def _volume_of(attachment: ObjView) -> list[str]:
     name = attachment["spec"]["source"].get("persistentVolumeName")
     return [name] if name else []
 
 
-def _volume_of_claim(claim: Mapping[str, Any]) -> list[str]:
+def _volume_of_claim(claim: ObjView) -> list[str]:
     name = claim["spec"].get("volumeName")
     return [name] if name else []
 

@@ -1,10 +1,8 @@
 """Computes the rules of aggregated ClusterRoles, such as `admin`, `edit` and `view`."""
 
-from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
 
-from windlass import NotFoundError
+from windlass import NotFoundError, ObjView
 from windlass.apis.resources import CLUSTERROLES
 from windlass.controllers.keyed import KeyedController
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -13,7 +11,7 @@ from windlass_kinds.objects.access import aggregated_rules
 AGGREGATED = "aggregated"
 
 
-def _aggregated_index(role: Mapping[str, Any]) -> list[str]:
+def _aggregated_index(role: ObjView) -> list[str]:
     return [AGGREGATED] if role.get("aggregationRule") else []
 
 

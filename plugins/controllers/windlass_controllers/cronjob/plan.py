@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.clock import MAX_SKEW_SECONDS, Gap, chronological, is_future, parse_rfc3339, rfc3339
 from windlass.objects import (
     annotations_of,
@@ -32,12 +32,12 @@ class CronPlan:
     wake_seconds: float | None = None
 
 
-def job_name(cron_job: Mapping[str, Any], due: datetime) -> str:
+def job_name(cron_job: ObjView, due: datetime) -> str:
     """Return the Job's name for a scheduled time. It is deterministic, so that the Job is created only once."""
     return f"{cron_job['metadata']['name']}-{int(due.timestamp()) // 60}"
 
 
-def is_scheduled(cron_job: Mapping[str, Any], job: Mapping[str, Any]) -> bool:
+def is_scheduled(cron_job: ObjView, job: ObjView) -> bool:
     """Return whether the schedule started a Job, and not a user (`kubectl create job --from`)."""
     moment = annotations_of(job).get(SCHEDULED)
     try:
@@ -46,7 +46,7 @@ def is_scheduled(cron_job: Mapping[str, Any], job: Mapping[str, Any]) -> bool:
         return False
 
 
-def new_job(cron_job: Mapping[str, Any], due: datetime) -> Obj:
+def new_job(cron_job: ObjView, due: datetime) -> Obj:
     """Build the Job that is due."""
     template = cron_job["spec"].get("jobTemplate") or {}
     return {
@@ -88,7 +88,7 @@ def _newest(schedule: Schedule, now: datetime) -> datetime | None:
     return None
 
 
-def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime, gaps: Sequence[Gap] = ()) -> CronPlan:
+def plan_cron(cron_job: ObjView, jobs: Sequence[Obj], now: datetime, gaps: Sequence[Gap] = ()) -> CronPlan:
     """Return the plan for a CronJob and the Jobs that it owns. Raises ScheduleError."""
     spec = cron_job["spec"]
     status = cron_job.get("status") or {}
@@ -125,9 +125,7 @@ def _is_in_gap(due: datetime, gaps: Sequence[Gap]) -> bool:
     return any(gap.start < due.timestamp() <= gap.end for gap in gaps)
 
 
-def _start_job(
-    plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Obj], due: datetime, gaps: Sequence[Gap]
-) -> None:
+def _start_job(plan: CronPlan, cron_job: ObjView, running: Sequence[Obj], due: datetime, gaps: Sequence[Gap]) -> None:
     policy = cron_job["spec"].get("concurrencyPolicy") or "Allow"
     name = job_name(cron_job, due)
     if any(j["metadata"]["name"] == name for j in running):
@@ -147,7 +145,7 @@ def _start_job(
     plan.status["lastScheduleTime"] = rfc3339(due)
 
 
-def _status(before: Mapping[str, Any], owned: Sequence[Obj], running: Sequence[Obj], now: datetime) -> Obj:
+def _status(before: ObjView, owned: Sequence[Obj], running: Sequence[Obj], now: datetime) -> Obj:
     status: Obj = {key: before[key] for key in ("lastScheduleTime", "lastSuccessfulTime") if before.get(key)}
     status["active"] = [reference(j) for j in sorted(running, key=lambda j: j["metadata"]["name"])]
     completion_times = [j["status"].get("completionTime") or "" for j in owned if finished_as(j) == "Complete"]
@@ -179,7 +177,7 @@ def _job_events(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[An
     return events
 
 
-def reference(job: Mapping[str, Any]) -> Obj:
+def reference(job: ObjView) -> Obj:
     """Return a Job's entry in `status.active`."""
     metadata = job["metadata"]
     return {
@@ -192,7 +190,7 @@ def reference(job: Mapping[str, Any]) -> Obj:
     }
 
 
-def _expired(cron_job: Mapping[str, Any], owned: Sequence[Obj], now: datetime, gaps: Sequence[Gap]) -> list[Obj]:
+def _expired(cron_job: ObjView, owned: Sequence[Obj], now: datetime, gaps: Sequence[Gap]) -> list[Obj]:
     """Return the finished Jobs beyond the history limits, the oldest first."""
     found: list[Obj] = []
     for kind, key, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):

@@ -1,9 +1,6 @@
 """Decides which nodes need a DaemonSet's pod, and pins each pod to its node. Pure."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_controllers.pods import pod_from_template
 from windlass_controllers.revisions import HASH_LABEL
@@ -23,7 +20,7 @@ NO_SCHEDULE_TAINTS = (
 NO_NETWORK = "node.kubernetes.io/network-unavailable"
 
 
-def daemon_tolerations(spec: Mapping[str, Any]) -> list[Obj]:
+def daemon_tolerations(spec: ObjView) -> list[Obj]:
     """Return the pod's tolerations plus those that keep every daemon pod on unhealthy or cordoned nodes."""
     wanted = [{"key": key, "operator": "Exists", "effect": "NoExecute"} for key in NO_EXECUTE_TAINTS]
     wanted += [{"key": key, "operator": "Exists", "effect": "NoSchedule"} for key in NO_SCHEDULE_TAINTS]
@@ -33,7 +30,7 @@ def daemon_tolerations(spec: Mapping[str, Any]) -> list[Obj]:
     return own + [t for t in wanted if t not in own]
 
 
-def node_eligibility(spec: Mapping[str, Any], node: Mapping[str, Any]) -> tuple[bool, bool]:
+def node_eligibility(spec: ObjView, node: ObjView) -> tuple[bool, bool]:
     """Return whether a pod should be scheduled on a node, and whether an existing one may keep running."""
     if spec.get("nodeName") and spec["nodeName"] != node["metadata"]["name"]:
         return False, False
@@ -48,7 +45,7 @@ def node_eligibility(spec: Mapping[str, Any], node: Mapping[str, Any]) -> tuple[
     return not taints, all(taint["effect"] != "NoExecute" for taint in taints)
 
 
-def node_of(pod: Mapping[str, Any]) -> str:
+def node_of(pod: ObjView) -> str:
     """Return the node that a pod is bound to, or that its affinity targets."""
     spec = pod["spec"]
     if spec.get("nodeName"):
@@ -62,7 +59,7 @@ def node_of(pod: Mapping[str, Any]) -> str:
     return ""
 
 
-def _pinned_affinity(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
+def _pinned_affinity(affinity: ObjView | None, node_name: str) -> Obj:
     """Return an affinity for exactly one node, which already satisfies the template's node terms."""
     field = {"key": NODE_NAME, "operator": "In", "values": [node_name]}
     required = {"nodeSelectorTerms": [{"matchFields": [field]}]}
@@ -71,7 +68,7 @@ def _pinned_affinity(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
     return {**result, "nodeAffinity": node_affinity}
 
 
-def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, suffix: str) -> Obj:
+def new_pod(daemon_set: ObjView, node_name: str, revision_hash: str, suffix: str) -> Obj:
     """Build a pod for a node. The scheduler binds it, so it stays pending if the node lacks capacity."""
     template = daemon_set["spec"]["template"]
     # With the dash and the five-character suffix, the name fits in a 63-character DNS label.

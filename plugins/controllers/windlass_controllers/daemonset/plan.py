@@ -1,11 +1,10 @@
 """Plans a DaemonSet's pod creations, deletions, rolling updates and status. Pure."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age
 from windlass.objects import is_being_deleted, labels_of
@@ -37,9 +36,7 @@ class NodeView:
     pods: list[Obj]
 
 
-def view_nodes(
-    daemon_set: Mapping[str, Any], nodes: Iterable[Mapping[str, Any]], pods: Iterable[Obj]
-) -> list[NodeView]:
+def view_nodes(daemon_set: ObjView, nodes: Iterable[ObjView], pods: Iterable[Obj]) -> list[NodeView]:
     """Group the DaemonSet's pods by node. A deleted node gets a view on which no pod may run."""
     by_node: dict[str, list[Obj]] = defaultdict(list)
     for pod in pods:
@@ -54,7 +51,7 @@ def view_nodes(
     return sorted(views, key=lambda view: view.name)
 
 
-def bounds(daemon_set: Mapping[str, Any], desired: int) -> tuple[int, int]:
+def bounds(daemon_set: ObjView, desired: int) -> tuple[int, int]:
     """Return maxUnavailable and maxSurge in nodes, rounded up; never both zero. OnDelete has neither."""
     strategy = daemon_set["spec"].get("updateStrategy") or {}
     if strategy.get("type", "RollingUpdate") != "RollingUpdate":
@@ -65,12 +62,12 @@ def bounds(daemon_set: Mapping[str, Any], desired: int) -> tuple[int, int]:
     return (max(unavailable, 0 if surge else 1), surge)
 
 
-def is_new(pod: Mapping[str, Any], revision_hash: str) -> bool:
+def is_new(pod: ObjView, revision_hash: str) -> bool:
     """Return whether a pod has the current template."""
     return bool(labels_of(pod).get(HASH_LABEL) == revision_hash)
 
 
-def plan_daemons(daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, age: Age) -> DaemonPlan:
+def plan_daemons(daemon_set: ObjView, views: Sequence[NodeView], revision_hash: str, age: Age) -> DaemonPlan:
     """Return the pods to create and delete. At most 250 are created per sync."""
     plan = DaemonPlan()
     if is_gated(daemon_set):
@@ -102,11 +99,11 @@ def _live(view: NodeView) -> list[Obj]:
 class _Round:
     """One pass over all nodes."""
 
-    daemon_set: Mapping[str, Any]
+    daemon_set: ObjView
     revision_hash: str
     age: Age
 
-    def _available(self, pod: Mapping[str, Any]) -> bool:
+    def _available(self, pod: ObjView) -> bool:
         seconds = int(self.daemon_set["spec"].get("minReadySeconds") or 0)
         return seconds_until_available(pod, seconds, self.age) == 0
 
@@ -133,7 +130,7 @@ class _Round:
         if view.should_run and not view.pods:
             plan.create.append(view.name)
 
-    def _rank(self, pod: Mapping[str, Any]) -> tuple[bool, bool, str]:
+    def _rank(self, pod: ObjView) -> tuple[bool, bool, str]:
         age = str(pod["metadata"].get("creationTimestamp") or "")
         return not self._available(pod), not is_new(pod, self.revision_hash), age
 
@@ -175,7 +172,7 @@ class _Round:
 
 
 def plan_status(
-    daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, age: Age
+    daemon_set: ObjView, views: Sequence[NodeView], revision_hash: str, age: Age
 ) -> tuple[Obj, float | None]:
     """Return the status, and the seconds until the next ready pod becomes available, or None."""
     seconds = int(daemon_set["spec"].get("minReadySeconds") or 0)

@@ -1,9 +1,8 @@
 """The revision and size annotations of a Deployment's ReplicaSets. Pure."""
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_kinds.objects.pods import RUNS_ONCE
 
@@ -23,13 +22,13 @@ _OWN = frozenset(
 )
 
 
-def number(obj: Mapping[str, Any], annotation: str) -> int:
+def number(obj: ObjView, annotation: str) -> int:
     """Return an annotation as an integer, or 0 if it is missing or invalid."""
     text = annotations_of(obj).get(annotation, "")
     return int(text) if text.isdecimal() else 0
 
 
-def highest_revision(replica_sets: Iterable[Mapping[str, Any]]) -> int:
+def highest_revision(replica_sets: Iterable[ObjView]) -> int:
     """Return the highest revision among ReplicaSets, 0 for none."""
     return max((number(rs, REVISION) for rs in replica_sets), default=0)
 
@@ -39,7 +38,7 @@ def size_annotations(replicas: int, max_surge: int) -> Obj:
     return {DESIRED: str(replicas), MAX: str(replicas + max_surge)}
 
 
-def new_set_annotations(deployment: Mapping[str, Any], replica_set: Mapping[str, Any] | None, revision: int) -> Obj:
+def new_set_annotations(deployment: ObjView, replica_set: ObjView | None, revision: int) -> Obj:
     """Return the new ReplicaSet's annotations: the Deployment's, including change-cause, and the revision.
 
     A ReplicaSet that is reused by a rollback gets a new revision and keeps its old ones in `revision-history`.

@@ -1,9 +1,6 @@
 """Reconciles Deployments by creating, scaling and deleting their ReplicaSets."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj
+from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj, ObjView
 from windlass.apis.resources import DEPLOYMENTS, PODS, REPLICASETS
 from windlass.client import own_key, split_key
 from windlass.controllers.keyed import KeyedController, is_same_status
@@ -35,7 +32,7 @@ It then takes one write instead of two.
 """
 
 
-def _recreating(deployment: Mapping[str, Any]) -> list[str]:
+def _recreating(deployment: ObjView) -> list[str]:
     """Index the Deployments whose strategy is Recreate by their keys."""
     return own_key(deployment) if (deployment["spec"].get("strategy") or {}).get("type") == "Recreate" else []
 

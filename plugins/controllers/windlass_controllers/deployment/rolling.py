@@ -4,10 +4,9 @@
 """
 
 import math
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_controllers.deployment.annotations import DESIRED, MAX, number
 from windlass_controllers.deployment.replicasets import available_of, total
@@ -16,12 +15,12 @@ from windlass_controllers.pods import pod_count, wanted_replicas
 Sizes = dict[str, int]
 
 
-def is_rolling(deployment: Mapping[str, Any]) -> bool:
+def is_rolling(deployment: ObjView) -> bool:
     """Return whether the strategy is RollingUpdate."""
     return bool((deployment["spec"].get("strategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
 
 
-def surge_and_unavailable(deployment: Mapping[str, Any]) -> tuple[int, int]:
+def surge_and_unavailable(deployment: ObjView) -> tuple[int, int]:
     """Return maxSurge (rounded up) and maxUnavailable (rounded down) in pods; never both zero. Recreate has neither."""
     if not is_rolling(deployment):
         return 0, 0
@@ -34,7 +33,7 @@ def surge_and_unavailable(deployment: Mapping[str, Any]) -> tuple[int, int]:
     return surge, min(unavailable, replicas)
 
 
-def size_of_new(deployment: Mapping[str, Any], new: Mapping[str, Any] | None, old: Sequence[Obj]) -> int:
+def size_of_new(deployment: ObjView, new: ObjView | None, old: Sequence[Obj]) -> int:
     """Return the size that the new ReplicaSet may have now."""
     wanted = wanted_replicas(deployment)
     current = wanted_replicas(new) if new is not None else 0
@@ -45,7 +44,7 @@ def size_of_new(deployment: Mapping[str, Any], new: Mapping[str, Any] | None, ol
     return current + max(0, min(headroom, wanted - current))
 
 
-def sizes_of_old(deployment: Mapping[str, Any], new: Mapping[str, Any], old: Sequence[Obj]) -> Sizes:
+def sizes_of_old(deployment: ObjView, new: ObjView, old: Sequence[Obj]) -> Sizes:
     """Return the old ReplicaSets' new sizes.
 
     Unavailable pods are removed first, then as many as maxUnavailable allows.
@@ -71,14 +70,14 @@ def sizes_of_old(deployment: Mapping[str, Any], new: Mapping[str, Any], old: Seq
     return {uid: size for uid, size in sizes.items() if size != before[uid]}
 
 
-def is_resize(deployment: Mapping[str, Any], replica_sets: Sequence[Obj]) -> bool:
+def is_resize(deployment: ObjView, replica_sets: Sequence[Obj]) -> bool:
     """Return whether spec.replicas has changed since the ReplicaSets that have pods were sized."""
     wanted = wanted_replicas(deployment)
     active = [rs for rs in replica_sets if wanted_replicas(rs)]
     return any(DESIRED in annotations_of(rs) and number(rs, DESIRED) != wanted for rs in active)
 
 
-def plan_resize(deployment: Mapping[str, Any], new: Obj | None, old: Sequence[Obj]) -> Sizes:
+def plan_resize(deployment: ObjView, new: Obj | None, old: Sequence[Obj]) -> Sizes:
     """Return the sizes after spec.replicas changed. Several active ReplicaSets are scaled proportionally."""
     wanted = wanted_replicas(deployment)
     all_sets = [*old, *([new] if new is not None else [])]
@@ -94,7 +93,7 @@ def plan_resize(deployment: Mapping[str, Any], new: Obj | None, old: Sequence[Ob
     return _changes(_proportional(deployment, active), active)
 
 
-def _is_saturated(deployment: Mapping[str, Any], new: Mapping[str, Any]) -> bool:
+def _is_saturated(deployment: ObjView, new: ObjView) -> bool:
     wanted = wanted_replicas(deployment)
     return wanted_replicas(new) == wanted == number(new, DESIRED) and available_of(new) == wanted
 
@@ -104,7 +103,7 @@ def _changes(sizes: Sizes, replica_sets: Sequence[Obj]) -> Sizes:
     return {uid: size for uid, size in sizes.items() if size != before[uid]}
 
 
-def _proportional(deployment: Mapping[str, Any], active: Sequence[Obj]) -> Sizes:
+def _proportional(deployment: ObjView, active: Sequence[Obj]) -> Sizes:
     """Distribute the difference proportionally over the ReplicaSets. The largest gets the rounding remainder."""
     wanted = wanted_replicas(deployment)
     surge, _ = surge_and_unavailable(deployment)
@@ -128,7 +127,7 @@ def _proportional(deployment: Mapping[str, Any], active: Sequence[Obj]) -> Sizes
     return sizes if wanted else dict.fromkeys(sizes, 0)
 
 
-def _share(replica_set: Mapping[str, Any], new_max: int, difference: int) -> int:
+def _share(replica_set: ObjView, new_max: int, difference: int) -> int:
     before = number(replica_set, MAX) or max(1, new_max - difference)
     size = wanted_replicas(replica_set)
     # Round half up, as Kubernetes does. Python's `round` rounds half to even.

@@ -1,10 +1,9 @@
 """Computes a Deployment's status: the counts, and the conditions Available, Progressing and ReplicaFailure. Pure."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.meta import get_condition
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import find_condition, is_condition_true, remove_condition, set_condition
@@ -25,7 +24,7 @@ GATED = "DeploymentGated"
 ALL_COMPLETED = {"type": COMPLETED, "status": "True", "reason": "PodsCompleted", "message": "Its pods exited with 0."}
 
 
-def counts(deployment: Mapping[str, Any], new: Obj | None, all_sets: Sequence[Obj]) -> Obj:
+def counts(deployment: ObjView, new: Obj | None, all_sets: Sequence[Obj]) -> Obj:
     """Return the counts of the status."""
     available = total(all_sets, "availableReplicas")
     status: Obj = {
@@ -45,7 +44,7 @@ def counts(deployment: Mapping[str, Any], new: Obj | None, all_sets: Sequence[Ob
     }
 
 
-def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
+def is_complete(deployment: ObjView, status: ObjView) -> bool:
     """Return whether all desired pods are updated and available, and no old pods remain."""
     wanted = wanted_replicas(deployment)
     numbers = [int(status.get(key) or 0) for key in ("updatedReplicas", "replicas", "availableReplicas")]
@@ -54,7 +53,7 @@ def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> boo
 
 
 def plan_status(
-    deployment: Mapping[str, Any],
+    deployment: ObjView,
     new: Obj | None,
     all_sets: Sequence[Obj],
     now: datetime,
@@ -90,11 +89,11 @@ def plan_status(
     return status, _seconds_to_deadline(deployment, conditions, status, age)
 
 
-def _conditions(deployment: Mapping[str, Any]) -> list[Obj]:
+def _conditions(deployment: ObjView) -> list[Obj]:
     return list((deployment.get("status") or {}).get("conditions") or ())
 
 
-def _available(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
+def _available(deployment: ObjView, status: ObjView) -> Obj:
     _, unavailable = surge_and_unavailable(deployment)
     enough = int(status.get("availableReplicas") or 0) >= wanted_replicas(deployment) - unavailable
     update = (
@@ -109,7 +108,7 @@ def _available(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
     return {"type": AVAILABLE, **update}
 
 
-def _with(conditions: Sequence[Mapping[str, Any]], update: Mapping[str, Any] | None, moment: str) -> list[Obj]:
+def _with(conditions: Sequence[ObjView], update: ObjView | None, moment: str) -> list[Obj]:
     """Set a condition. `lastUpdateTime` changes with its status or reason, or if `refresh` is true."""
     if update is None:
         return [dict(condition) for condition in conditions]
@@ -121,9 +120,7 @@ def _with(conditions: Sequence[Mapping[str, Any]], update: Mapping[str, Any] | N
     return set_condition(conditions, {**wanted, "lastUpdateTime": moment}, moment)
 
 
-def _progressing(
-    deployment: Mapping[str, Any], status: Obj, new: Obj | None, age: Age, progress: Obj | None
-) -> Obj | None:
+def _progressing(deployment: ObjView, status: Obj, new: Obj | None, age: Age, progress: Obj | None) -> Obj | None:
     """Return the Progressing condition to set, None to leave it as it is."""
     before = find_condition(_conditions(deployment), PROGRESSING)
     paused = _paused(deployment, before)
@@ -158,7 +155,7 @@ def _refreshed(status: str, reason: str, message: str) -> Obj:
     return {"type": PROGRESSING, "status": status, "reason": reason, "message": message, "refresh": True}
 
 
-def _paused(deployment: Mapping[str, Any], before: Mapping[str, Any] | None) -> Obj | None:
+def _paused(deployment: ObjView, before: ObjView | None) -> Obj | None:
     if not _has_deadline(deployment):
         return None
     reason = before.get("reason") if before is not None else None
@@ -170,37 +167,35 @@ def _paused(deployment: Mapping[str, Any], before: Mapping[str, Any] | None) -> 
     return None
 
 
-def has_progressed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
+def has_progressed(before: ObjView, after: ObjView) -> bool:
     """Return whether more pods are new, fewer are old, or more are ready or available than in the last status."""
 
     def grew(key: str) -> bool:
         return int(after.get(key) or 0) > int(before.get(key) or 0)
 
-    def old(status: Mapping[str, Any]) -> int:
+    def old(status: ObjView) -> int:
         return int(status.get("replicas") or 0) - int(status.get("updatedReplicas") or 0)
 
     return grew("updatedReplicas") or old(after) < old(before) or grew("readyReplicas") or grew("availableReplicas")
 
 
-def _has_deadline(deployment: Mapping[str, Any]) -> bool:
+def _has_deadline(deployment: ObjView) -> bool:
     seconds = deployment["spec"].get("progressDeadlineSeconds")
     return seconds is not None and seconds != 2**31 - 1  # in Kubernetes, the largest int32 means no deadline
 
 
-def _overdue_seconds(deployment: Mapping[str, Any], condition: Mapping[str, Any], age: Age) -> float:
+def _overdue_seconds(deployment: ObjView, condition: ObjView, age: Age) -> float:
     since = condition.get("lastUpdateTime") or condition["lastTransitionTime"]
     return age(since) - float(deployment["spec"]["progressDeadlineSeconds"])
 
 
-def _is_late(deployment: Mapping[str, Any], condition: Mapping[str, Any] | None, age: Age) -> bool:
+def _is_late(deployment: ObjView, condition: ObjView | None, age: Age) -> bool:
     if condition is None or condition.get("reason") == NEW_AVAILABLE:
         return False
     return condition.get("reason") == TIMED_OUT or _overdue_seconds(deployment, condition, age) > 0
 
 
-def _seconds_to_deadline(
-    deployment: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], status: Obj, age: Age
-) -> float | None:
+def _seconds_to_deadline(deployment: ObjView, conditions: Sequence[ObjView], status: Obj, age: Age) -> float | None:
     condition = find_condition(conditions, PROGRESSING)
     if condition is None or not _has_deadline(deployment) or deployment["spec"].get("paused"):
         return None

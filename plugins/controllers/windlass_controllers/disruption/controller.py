@@ -1,9 +1,8 @@
 """Maintains the status of PodDisruptionBudgets, including how many pods may be evicted."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
-from windlass import NotFoundError, Obj, Resource
+from windlass import NotFoundError, Obj, ObjView, Resource
 from windlass.aio import each
 from windlass.apis.resources import (
     DEPLOYMENTS,
@@ -57,7 +56,7 @@ class DisruptionController(KeyedController):
         for informer in self._owners.values():
             self.loop.feed(informer, self._budgets_of_template, among=self._budgets, optional=True)
 
-    def _budgets_of_template(self, owner: Mapping[str, Any]) -> Iterable[str]:
+    def _budgets_of_template(self, owner: ObjView) -> Iterable[str]:
         template = (owner.get("spec") or {}).get("template") or {}
         labels = (template.get("metadata") or {}).get("labels")
         return self._budgets_of({"metadata": {"namespace": owner["metadata"]["namespace"], "labels": labels}})
@@ -105,7 +104,7 @@ class DisruptionController(KeyedController):
             found[uid] = replicas
         return sum(found.values())
 
-    async def _scale_of(self, namespace: str, pod: Obj, reference: Mapping[str, Any]) -> tuple[str, int]:
+    async def _scale_of(self, namespace: str, pod: Obj, reference: ObjView) -> tuple[str, int]:
         """Return the UID and desired replicas of a pod's scalable controller. A Deployment replaces its ReplicaSet."""
         owner = self._known(namespace, reference)
         above = get_controller_of(owner) if owner is not None else None
@@ -123,7 +122,7 @@ class DisruptionController(KeyedController):
             raise UncountableError(f'found no controllers for pod "{pod["metadata"]["name"]}"')
         return reference["uid"], int(scale["spec"].get("replicas") or 0)
 
-    def _known(self, namespace: str, reference: Mapping[str, Any]) -> Obj | None:
+    def _known(self, namespace: str, reference: ObjView) -> Obj | None:
         group = reference["apiVersion"].rpartition("/")[0]
         informer = self._owners.get((group, reference["kind"]))
         owner = informer.get(namespace, reference["name"]) if informer is not None else None

@@ -3,9 +3,8 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import is_being_deleted, set_condition
@@ -25,15 +24,13 @@ class BudgetPlan:
     not_deleted: Sequence[Obj]
 
 
-def needs_scale(budget: Mapping[str, Any]) -> bool:
+def needs_scale(budget: ObjView) -> bool:
     """Return whether the budget depends on the controllers' desired replicas, and not only on existing pods."""
     spec = budget["spec"]
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
 
-def plan_budget(
-    budget: Mapping[str, Any], pods: Sequence[Obj], scale: int, now: datetime, age: Age | None = None
-) -> BudgetPlan:
+def plan_budget(budget: ObjView, pods: Sequence[Obj], scale: int, now: datetime, age: Age | None = None) -> BudgetPlan:
     """Count the pods of a budget. If it `needs_scale`, `scale` is their controllers' total desired replicas."""
     before = budget.get("status") or {}
     expected, desired = _expected_and_desired(budget["spec"], len(pods), scale)
@@ -55,7 +52,7 @@ def plan_budget(
     return BudgetPlan(status, again, late)
 
 
-def _expected_and_desired(spec: Mapping[str, Any], count: int, scale: int) -> tuple[int, int]:
+def _expected_and_desired(spec: ObjView, count: int, scale: int) -> tuple[int, int]:
     unavailable = spec.get("maxUnavailable")
     available = spec.get("minAvailable")
     if unavailable is not None:
@@ -85,7 +82,7 @@ def _disrupted(
     return kept, min(left, default=None), late
 
 
-def failed_status(budget: Mapping[str, Any], why: str, now: datetime) -> Obj:
+def failed_status(budget: ObjView, why: str, now: datetime) -> Obj:
     """Return a status that allows no disruption, because the expected number of pods is unknown."""
     before = budget.get("status") or {}
     generation = budget["metadata"].get("generation") or 0

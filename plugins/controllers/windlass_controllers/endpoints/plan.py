@@ -5,10 +5,9 @@ truncated, and an annotation records that.
 """
 
 import heapq
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import annotations_of, labels_of
 from windlass_controllers.endpointslice.desired import (
     PortSet,
@@ -25,7 +24,7 @@ MANAGED_BY = "endpoints.kubernetes.io/managed-by"
 MANAGER = "endpoint-controller"
 
 
-def _address(endpoint: Mapping[str, Any]) -> Obj:
+def _address(endpoint: ObjView) -> Obj:
     result: Obj = {"ip": endpoint["addresses"][0], "targetRef": endpoint["targetRef"]}
     for key in ("nodeName", "hostname"):
         if key in endpoint:
@@ -37,9 +36,7 @@ def _order(address: Obj) -> tuple[str, str]:
     return address["ip"], address["targetRef"]["uid"]
 
 
-def plan_subsets(
-    service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], limit: int = MAX_ADDRESSES
-) -> tuple[list[Obj], bool]:
+def plan_subsets(service: ObjView, pods: Iterable[ObjView], limit: int = MAX_ADDRESSES) -> tuple[list[Obj], bool]:
     """Return the subsets, and whether addresses were truncated. Terminating pods that are not ready are omitted."""
     by_ports: dict[PortSet, dict[str, list[Obj]]] = {}
     primary = families_of(service)[0]
@@ -61,7 +58,7 @@ def plan_subsets(
     return subsets, len(found) > limit
 
 
-def desired_object(service: Mapping[str, Any], pods: Sequence[Mapping[str, Any]], existing: Obj | None) -> Obj:
+def desired_object(service: ObjView, pods: Sequence[ObjView], existing: Obj | None) -> Obj:
     """Return the desired Endpoints object, based on the existing one."""
     subsets, cut = plan_subsets(service, pods)
     metadata = (
@@ -99,7 +96,7 @@ def _readiness(endpoints: Obj) -> dict[str, bool]:
     }
 
 
-def is_same(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> bool:
+def is_same(new: ObjView, old: ObjView | None) -> bool:
     """Return whether no write is needed."""
     if old is None:
         return False

@@ -4,9 +4,8 @@ A deleted Node's pods leave them at once, even with `publishNotReadyAddresses`.
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NODES, PODS, SERVICES
 from windlass.client import own_key, split_key
@@ -35,10 +34,10 @@ ZONE_COST = 4
 """The cost of looking up a pod's zone, for `slices`."""
 
 
-def slices_of(manager: str) -> Callable[[Mapping[str, Any]], list[str]]:
+def slices_of(manager: str) -> Callable[[ObjView], list[str]]:
     """Return a function that indexes one controller's slices by the key of their Service."""
 
-    def index(obj: Mapping[str, Any]) -> list[str]:
+    def index(obj: ObjView) -> list[str]:
         labels = labels_of(obj)
         ours = labels.get(MANAGED_BY) == manager and SERVICE_NAME in labels
         return [f"{obj['metadata']['namespace']}/{labels[SERVICE_NAME]}"] if ours else []

@@ -1,9 +1,9 @@
 """Computes a Service's desired endpoints from its pods, grouped by address family and ports. Pure."""
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import find_condition, is_being_deleted, validate_qualified_name
 from windlass_controllers.pods import phase_of
@@ -39,19 +39,19 @@ NamedPorts = dict[tuple[str, str], int]
 """Port numbers by name and protocol."""
 
 
-def families_of(service: Mapping[str, Any]) -> Sequence[str]:
+def families_of(service: ObjView) -> Sequence[str]:
     """Return a Service's address families, which default to IPv4."""
     return tuple((service.get("spec") or {}).get("ipFamilies") or ("IPv4",))
 
 
-def addresses_of(pod: Mapping[str, Any], family: str) -> list[str]:
+def addresses_of(pod: ObjView, family: str) -> list[str]:
     """Return a pod's addresses of a family."""
     status = pod.get("status") or {}
     found = [entry["ip"] for entry in status.get("podIPs") or ()] or ([status["podIP"]] if status.get("podIP") else [])
     return [ip for ip in found if (":" in ip) == (family == "IPv6")]
 
 
-def named_ports_of(pod: Mapping[str, Any]) -> NamedPorts:
+def named_ports_of(pod: ObjView) -> NamedPorts:
     """Return the numbers of a pod's named ports. Of two with the same name and protocol, the first counts."""
     spec = pod["spec"]
     sidecars = [c for c in spec.get("initContainers") or () if is_sidecar(c)]
@@ -63,7 +63,7 @@ def named_ports_of(pod: Mapping[str, Any]) -> NamedPorts:
     return found
 
 
-def ports_of(service: Mapping[str, Any], named: NamedPorts) -> PortSet:
+def ports_of(service: ObjView, named: NamedPorts) -> PortSet:
     """Return a pod's ports for a Service. The set is empty for a headless Service without ports."""
     found = []
     for port in (service.get("spec") or {}).get("ports") or ():
@@ -78,7 +78,7 @@ def ports_of(service: Mapping[str, Any], named: NamedPorts) -> PortSet:
     return PortSet(tuple(sorted(found)))
 
 
-def endpoint_of(service: Mapping[str, Any], pod: Mapping[str, Any], addresses: Sequence[str], zone: str) -> Obj:
+def endpoint_of(service: ObjView, pod: ObjView, addresses: Sequence[str], zone: str) -> Obj:
     """Build one endpoint."""
     spec = pod["spec"]
     metadata = pod["metadata"]
@@ -109,7 +109,7 @@ def endpoint_of(service: Mapping[str, Any], pod: Mapping[str, Any], addresses: S
 
 
 def desired_endpoints(
-    service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], zones: Mapping[str, str]
+    service: ObjView, pods: Iterable[ObjView], zones: Mapping[str, str]
 ) -> dict[tuple[str, PortSet], list[Obj]]:
     """Return the endpoints by (family, ports). `zones` is by node name."""
     found: dict[tuple[str, PortSet], list[Obj]] = {}
@@ -129,9 +129,7 @@ def desired_endpoints(
     return found
 
 
-def trigger_time(
-    service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], listed: Mapping[str, bool] | None
-) -> str:
+def trigger_time(service: ObjView, pods: Iterable[ObjView], listed: Mapping[str, bool] | None) -> str:
     """Return the time of the change that a write publishes, or '' if it is unknown, as for a deleted pod.
 
     `listed` is whether each pod is published as ready so far, by UID. It is None before the first write.
@@ -148,7 +146,7 @@ def trigger_time(
     )
 
 
-def with_trigger_time(metadata: Mapping[str, Any], time: str) -> Obj:
+def with_trigger_time(metadata: ObjView, time: str) -> Obj:
     """Return metadata with this trigger time, or without one if it is ''."""
     annotations = {key: text for key, text in (metadata.get("annotations") or {}).items() if key != TRIGGER_TIME}
     return {**metadata, "annotations": annotations | ({TRIGGER_TIME: time} if time else {})}

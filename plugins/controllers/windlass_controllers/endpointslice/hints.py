@@ -8,9 +8,8 @@ CPUs.
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.names import CONTROL_PLANE_LABEL
 from windlass.objects import annotations_of, cpu_millis, is_condition_true, labels_of
 from windlass_controllers.endpointslice.desired import ZONE, Desired
@@ -21,18 +20,18 @@ MAX_LOAD = 1.2
 """No hints are set if an endpoint would get more than this multiple of an even share, as in Kubernetes."""
 
 
-def is_automatic(service: Mapping[str, Any]) -> bool:
+def is_automatic(service: ObjView) -> bool:
     """Return whether a Service has the topology mode Auto."""
     annotations = annotations_of(service)
     return next((annotations[name] for name in MODE_ANNOTATIONS if name in annotations), "") in ("Auto", "auto")
 
 
-def zone_of(node: Mapping[str, Any]) -> str:
+def zone_of(node: ObjView) -> str:
     """Return a Node's zone, or '' if it has none."""
     return str(labels_of(node).get(ZONE, ""))
 
 
-def weight_of(node: Mapping[str, Any]) -> tuple[str, int] | None:
+def weight_of(node: ObjView) -> tuple[str, int] | None:
     """Return a Node's zone and allocatable millicores, or None if its traffic is not counted."""
     status = node.get("status") or {}
     labels = labels_of(node)
@@ -41,7 +40,7 @@ def weight_of(node: Mapping[str, Any]) -> tuple[str, int] | None:
     return zone_of(node), cpu_millis((status.get("allocatable") or {}).get("cpu", "0"))
 
 
-def add_hints(service: Mapping[str, Any], desired: Desired, nodes: Sequence[Obj]) -> str:
+def add_hints(service: ObjView, desired: Desired, nodes: Sequence[Obj]) -> str:
     """Set the hints of the desired endpoints.
 
     Return why the mode Auto sets none, or ''. Only that mode reads `nodes`.

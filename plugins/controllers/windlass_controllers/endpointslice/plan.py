@@ -6,9 +6,8 @@ ones. Empty slices are reused or deleted, except that a Service with a selector 
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import labels_of, new_controller_ref
 from windlass_controllers.endpointslice.desired import Desired, PortSet
 from windlass_controllers.ownership import is_owned_by
@@ -29,13 +28,13 @@ class SlicePlan:
     delete: list[Obj] = field(default_factory=list)
 
 
-def identity(endpoint: Mapping[str, Any]) -> str:
+def identity(endpoint: ObjView) -> str:
     """Return an endpoint's identity: its pod, or else its addresses."""
     reference = endpoint.get("targetRef") or {}
     return str(reference.get("uid") or ",".join(endpoint["addresses"]))
 
 
-def ports_key(obj: Mapping[str, Any]) -> PortSet:
+def ports_key(obj: ObjView) -> PortSet:
     """Return a slice's ports in a comparable form."""
     return PortSet(
         tuple(
@@ -54,11 +53,11 @@ class SliceOwner:
     They are deleted with `obj`, and have `labels`, and `annotations` unless it is None.
     """
 
-    obj: Mapping[str, Any]
+    obj: ObjView
     labels: Mapping[str, str]
     annotations: Mapping[str, str] | None = None
 
-    def marked(self, metadata: Mapping[str, Any]) -> Obj:
+    def marked(self, metadata: ObjView) -> Obj:
         """Return a slice's metadata with the owner's labels and annotations."""
         marked = {**metadata, "labels": dict(self.labels)}
         if self.annotations:
@@ -80,7 +79,7 @@ class SliceOwner:
         }
 
 
-def service_owner(service: Mapping[str, Any]) -> SliceOwner:
+def service_owner(service: ObjView) -> SliceOwner:
     """Return a Service as the owner of its slices, which get its labels and the ownership labels."""
     labels = {k: v for k, v in labels_of(service).items() if k != HEADLESS}
     labels |= {SERVICE_NAME: service["metadata"]["name"], MANAGED_BY: MANAGER}

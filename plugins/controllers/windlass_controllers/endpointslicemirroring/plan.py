@@ -1,9 +1,6 @@
 """Converts manually managed Endpoints to EndpointSlices. Pure."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import annotations_of, labels_of
 from windlass_controllers.endpointslice.desired import TRIGGER_TIME, PortSet
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SERVICE_NAME, SliceOwner, ports_key
@@ -15,14 +12,14 @@ NOT_COPIED = (TRIGGER_TIME, "kubectl.kubernetes.io/last-applied-configuration")
 MAX_ADDRESSES = 1000
 
 
-def is_mirrored(endpoints: Mapping[str, Any], service: Mapping[str, Any] | None) -> bool:
+def is_mirrored(endpoints: ObjView, service: ObjView | None) -> bool:
     """Return whether Endpoints are mirrored, which requires a Service without a selector."""
     if labels_of(endpoints).get(SKIP) == "true" or LEADER in annotations_of(endpoints):
         return False
     return service is not None and not (service.get("spec") or {}).get("selector")
 
 
-def mirror_owner(endpoints: Mapping[str, Any]) -> SliceOwner:
+def mirror_owner(endpoints: ObjView) -> SliceOwner:
     """Return Endpoints as the owner of their slices."""
     metadata = endpoints["metadata"]
     labels = {**labels_of(endpoints), SERVICE_NAME: metadata["name"], MANAGED_BY: MANAGER}
@@ -30,7 +27,7 @@ def mirror_owner(endpoints: Mapping[str, Any]) -> SliceOwner:
     return SliceOwner(endpoints, labels, annotations)
 
 
-def _endpoint(address: Mapping[str, Any], *, ready: bool) -> Obj:
+def _endpoint(address: ObjView, *, ready: bool) -> Obj:
     result: Obj = {"addresses": [address["ip"]], "conditions": {"ready": ready}}
     for key in ("hostname", "nodeName", "targetRef"):
         if address.get(key):
@@ -38,7 +35,7 @@ def _endpoint(address: Mapping[str, Any], *, ready: bool) -> Obj:
     return result
 
 
-def mirrored_endpoints(endpoints: Mapping[str, Any]) -> dict[tuple[str, PortSet], list[Obj]]:
+def mirrored_endpoints(endpoints: ObjView) -> dict[tuple[str, PortSet], list[Obj]]:
     """Return the endpoints by (family, ports), at most 1,000 per subset."""
     found: dict[tuple[str, PortSet], list[Obj]] = {}
     for subset in endpoints.get("subsets") or ():

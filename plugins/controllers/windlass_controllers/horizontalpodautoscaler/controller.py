@@ -1,10 +1,8 @@
 """Scales workloads by the resource usage of their pods and by other metrics."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
-from windlass import ApiError, Obj
+from windlass import ApiError, Obj, ObjView
 from windlass.aio import each
 from windlass.apis.resources import HORIZONTALPODAUTOSCALERS, PODS
 from windlass.client import own_key, split_key
@@ -33,7 +31,7 @@ class AutoscalerState:
     """The in-memory state of one autoscaler."""
 
     uid: str
-    spec: Mapping[str, Any] = field(default_factory=dict)
+    spec: ObjView = field(default_factory=dict)
     due: float = 0.0
     history: History = field(default_factory=History)
 

@@ -5,9 +5,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
-from typing import Any
 
-from windlass import ApiError, Clock, Obj, Resource
+from windlass import ApiError, Clock, Obj, ObjView, Resource
 from windlass.aio import each
 from windlass.client import Client
 from windlass.clock import parse_rfc3339
@@ -31,7 +30,6 @@ from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
 )
 from windlass_kinds.objects.workloads import METRIC_SOURCE_FIELDS
 
-Part = Mapping[str, Any]
 POD_METRICS = Resource("metrics.k8s.io", "v1beta1", "pods")
 SOURCE_TIMEOUT_SECONDS = 10.0
 SAMPLE_COST = 2
@@ -57,7 +55,7 @@ class MetricReader:
         self._clock = clock
         self._sources = sources
 
-    async def read(self, metric: Part, target: Target) -> Proposal | Failure:
+    async def read(self, metric: ObjView, target: Target) -> Proposal | Failure:
         """Return the proposal of one metric in a spec, or why it is unavailable. Raises only on cancellation."""
         kind = metric["type"]
         source = metric[METRIC_SOURCE_FIELDS[metric["type"]]]
@@ -69,7 +67,7 @@ class MetricReader:
         identity = {key: source[key] for key in ("container", "name", "metric", "describedObject") if key in source}
         return Proposal(replicas, name, {"type": kind, METRIC_SOURCE_FIELDS[kind]: {**identity, "current": current}})
 
-    async def _resource(self, source: Part, target: Target) -> tuple[int, str, Obj]:
+    async def _resource(self, source: ObjView, target: Target) -> tuple[int, str, Obj]:
         resource = source["name"]
         container = source.get("container", "")
         wanted = source["target"]
@@ -110,7 +108,7 @@ class MetricReader:
                 found[item["metadata"]["name"]] = Sample(total, parse_rfc3339(item["timestamp"]), window)
         return found
 
-    async def _pods(self, source: Part, target: Target) -> tuple[int, str, Obj]:
+    async def _pods(self, source: ObjView, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
         found = await self._query_sources(query, lambda provider: provider.pods_metric(query, target.pods))
         samples = {name: Sample(round(value * 1000)) async for name, value in each(list(found.items()), SAMPLE_COST)}
@@ -120,14 +118,14 @@ class MetricReader:
         )
         return replicas, f"pods metric {query.name}", current
 
-    async def _object(self, source: Part, target: Target) -> tuple[int, str, Obj]:
+    async def _object(self, source: ObjView, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
         described = source["describedObject"]
         value = await self._query_sources(query, lambda provider: provider.object_metric(query, described))
         replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"{described['kind']} metric {query.name}", current
 
-    async def _external(self, source: Part, target: Target) -> tuple[int, str, Obj]:
+    async def _external(self, source: ObjView, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
         value = await self._query_sources(query, lambda provider: provider.external_metric(query))
         replicas, current = await _by_value(source["target"], round(value * 1000), target)
@@ -151,7 +149,7 @@ class MetricReader:
         queried = ", ".join(self._sources) or "none is installed"
         raise MetricError(f"unable to get metric {query.name}: no metrics source provides it (queried: {queried})")
 
-    _readers: Mapping[str, Callable[[MetricReader, Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
+    _readers: Mapping[str, Callable[[MetricReader, ObjView, Target], Awaitable[tuple[int, str, Obj]]]] = {
         "ContainerResource": _resource,
         "Resource": _resource,
         "Pods": _pods,
@@ -160,11 +158,11 @@ class MetricReader:
     }
 
 
-def _query(source: Part, target: Target) -> MetricQuery:
+def _query(source: ObjView, target: Target) -> MetricQuery:
     return MetricQuery(target.namespace, source["metric"]["name"], source["metric"].get("selector"), target.selector)
 
 
-async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]:
+async def _by_value(wanted: ObjView, value: int, target: Target) -> tuple[int, Obj]:
     """Compare an aggregate metric with its total or per-pod target."""
     if wanted.get("averageValue") is None:
         replicas = await compute(
@@ -175,7 +173,7 @@ async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]
     return replicas, {"averageValue": quantity(share)}
 
 
-def _describe(kind: str, source: Part) -> str:
+def _describe(kind: str, source: ObjView) -> str:
     """Return a metric's description for error messages."""
     descriptions = {
         "Resource": f"{source.get('name')} resource metric value",

@@ -1,11 +1,10 @@
 """Computes an autoscaler's desired replica count and status from its metrics. Pure."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.clock import rfc3339
 from windlass.objects import set_condition
 from windlass_controllers.horizontalpodautoscaler.behavior import History, apply_behavior
@@ -53,7 +52,7 @@ class Decision:
     metrics: Sequence[Obj] = field(default_factory=tuple)
 
 
-def decide_by_limits(spec: Mapping[str, Any], replicas: int) -> Decision | None:
+def decide_by_limits(spec: ObjView, replicas: int) -> Decision | None:
     """Decide without metrics if the target is scaled to zero or is outside the replica limits."""
     if not replicas:
         message = "scaling is disabled since the replica count of the target is zero"
@@ -66,7 +65,7 @@ def decide_by_limits(spec: Mapping[str, Any], replicas: int) -> Decision | None:
 
 
 def decide(
-    spec: Mapping[str, Any], replicas: int, results: Sequence[Proposal | Failure], history: History, now: float
+    spec: ObjView, replicas: int, results: Sequence[Proposal | Failure], history: History, now: float
 ) -> Decision:
     """Use the largest proposal. If any metric failed, never scale down. If all failed, do nothing."""
     known = [result for result in results if isinstance(result, Proposal)]
@@ -90,7 +89,7 @@ def decide(
     return Decision(limited.replicas, reason, conditions, metrics)
 
 
-def status_of(before: Mapping[str, Any], replicas: int, decision: Decision, *, has_scaled: bool, now: datetime) -> Obj:
+def status_of(before: ObjView, replicas: int, decision: Decision, *, has_scaled: bool, now: datetime) -> Obj:
     """Return the new status. Equal input gives equal output, so that it is written only when something changed."""
     conditions = before.get("conditions")
     for kind, status, reason, message in decision.conditions:

@@ -1,10 +1,8 @@
 """Runs Jobs."""
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
 
-from windlass import ApiError, ConflictError, NotFoundError, Obj
+from windlass import ApiError, ConflictError, NotFoundError, Obj, ObjView
 from windlass.apis.resources import JOBS, PODS
 from windlass.client import own_key, split_key
 from windlass.controllers.batches import compute, free, slow_start
@@ -30,7 +28,7 @@ OPEN_INDEX = "open-pods-of-job"
 ORPHAN_PREFIX = "left:"
 
 
-def open_index(pod: Mapping[str, Any]) -> list[str]:
+def open_index(pod: ObjView) -> list[str]:
     """Index the relevant pods by their Job's key, so that a sync does not read pods that were already counted."""
     reference = get_controller_of(pod)
     if reference is None or reference["kind"] != "Job" or not is_open(pod):

@@ -1,9 +1,8 @@
 """Evaluates a Job's podFailurePolicy for a failed pod. The first matching rule applies. Pure."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
+from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, key_of
 from windlass_controllers.pods import may_have_run
 from windlass_kinds.objects.pods import RUNS_ONCE
@@ -22,7 +21,7 @@ class FailureAction:
     message: str = ""
 
 
-def _exit_codes(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
+def _exit_codes(pod: ObjView) -> list[tuple[str, int]]:
     status = pod.get("status") or {}
     entries = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     return [
@@ -32,7 +31,7 @@ def _exit_codes(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
     ]
 
 
-def match_failure_policy(job: Mapping[str, Any], pod: Mapping[str, Any]) -> FailureAction:
+def match_failure_policy(job: ObjView, pod: ObjView) -> FailureAction:
     """Return the action for a failed pod."""
     if RUNS_ONCE in annotations_of(job) and may_have_run(pod):
         return FailureAction(COUNT)
@@ -55,7 +54,7 @@ def match_failure_policy(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Fail
     return FailureAction(COUNT)
 
 
-def _matches_code(requirement: Mapping[str, Any], pod: Mapping[str, Any]) -> tuple[str, int] | None:
+def _matches_code(requirement: ObjView, pod: ObjView) -> tuple[str, int] | None:
     wanted = requirement.get("containerName")
     values = requirement.get("values") or ()
     for name, code in _exit_codes(pod):
@@ -66,6 +65,6 @@ def _matches_code(requirement: Mapping[str, Any], pod: Mapping[str, Any]) -> tup
     return None
 
 
-def _has_condition(pattern: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
+def _has_condition(pattern: ObjView, pod: ObjView) -> bool:
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return any(c["type"] == pattern["type"] and c.get("status") == pattern["status"] for c in conditions)

@@ -1,12 +1,11 @@
 """Plans a Job's pod creations and deletions, and its status. Pure."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from itertools import islice
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.backoff import doubled
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import find_condition, is_condition_true, remove_condition, set_condition
@@ -52,13 +51,13 @@ class JobPlan:
     again_seconds: float | None = None
 
 
-def finished_as(job: Mapping[str, Any]) -> str:
+def finished_as(job: ObjView) -> str:
     """Return Complete or Failed, or '' if the Job has not finished."""
     conditions = (job.get("status") or {}).get("conditions")
     return next((kind for kind in ("Complete", "Failed") if is_condition_true(conditions, kind)), "")
 
 
-def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Age | None = None) -> JobPlan:
+def plan_job(job: ObjView, pods: Sequence[Obj], now: datetime, age: Age | None = None) -> JobPlan:
     """Return the plan for a Job and the pods that it owns."""
     age = age or wall_age(now)
     counted = tally(job, pods)
@@ -102,7 +101,7 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Ag
     return plan
 
 
-def _counts(spec: Mapping[str, Any], counted: Tally) -> Obj:
+def _counts(spec: ObjView, counted: Tally) -> Obj:
     return counted.status_fields(
         indexed=spec.get("completionMode") == "Indexed", per_index=spec.get("backoffLimitPerIndex") is not None
     )
@@ -118,7 +117,7 @@ class _Outcome:
 
 
 def _outcome(
-    spec: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], counted: Tally, started: str | None, age: Age
+    spec: ObjView, conditions: Sequence[ObjView], counted: Tally, started: str | None, age: Age
 ) -> _Outcome | None:
     """Return the Job's outcome, or None if it is still running. A recorded outcome never changes."""
     for kind, failed in ((FAILURE_TARGET, True), (SUCCESS_TARGET, False)):
@@ -141,14 +140,14 @@ def _outcome(
     return _non_indexed_outcome(spec, counted)
 
 
-def _restarted_too_often(spec: Mapping[str, Any], counted: Tally, limit: int) -> bool:
+def _restarted_too_often(spec: ObjView, counted: Tally, limit: int) -> bool:
     if (spec["template"].get("spec") or {}).get("restartPolicy") != "OnFailure":
         return False
     count = sum(restarts(pod) for pod in counted.active)
     return count > 0 if limit == 0 else count >= limit
 
 
-def _non_indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | None:
+def _non_indexed_outcome(spec: ObjView, counted: Tally) -> _Outcome | None:
     completions = spec.get("completions")
     one_is_enough = completions is None and counted.all_succeeded > 0 and not counted.active
     done = one_is_enough or (completions is not None and counted.all_succeeded >= int(completions))
@@ -156,7 +155,7 @@ def _non_indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | 
     return _Outcome(failed=False, reason="CompletionsReached", message=message) if done else None
 
 
-def _indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | None:
+def _indexed_outcome(spec: ObjView, counted: Tally) -> _Outcome | None:
     completions = int(spec.get("completions") or 0)
     max_failed = spec.get("maxFailedIndexes")
     if max_failed is not None and len(counted.failed_indexes) > int(max_failed):
@@ -228,7 +227,7 @@ def _hold_back(plan: JobPlan, admitted: int, conditions: Sequence[Obj], waited_s
     del plan.create[max(0, admitted) :]
 
 
-def _watch_deadline(plan: JobPlan, spec: Mapping[str, Any], started: str | None, age: Age) -> None:
+def _watch_deadline(plan: JobPlan, spec: ObjView, started: str | None, age: Age) -> None:
     deadline = spec.get("activeDeadlineSeconds")
     if deadline is None or started is None:
         return
@@ -244,7 +243,7 @@ def backoff_seconds(failures: int, last_failure: str, age: Age) -> float:
     return max(0.0, delay - age(last_failure))
 
 
-def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime, age: Age) -> None:
+def _manage(plan: JobPlan, spec: ObjView, counted: Tally, now: datetime, age: Age) -> None:
     """Plan the creation of missing pods and the deletion of excess ones."""
     parallelism = int(spec.get("parallelism") or 0)
     if spec.get("completionMode") == "Indexed":
@@ -255,12 +254,12 @@ def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetim
     plan.create = wanted[: min(free_slots, BURST)]
 
 
-def _awaited(spec: Mapping[str, Any], counted: Tally) -> Sequence[Obj]:
+def _awaited(spec: ObjView, counted: Tally) -> Sequence[Obj]:
     """Return the terminating pods that may only be replaced once they have terminated."""
     return counted.terminating if spec.get("podReplacementPolicy") == "Failed" else ()
 
 
-def _wanted_plain(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime, age: Age) -> list[PodWanted]:
+def _wanted_plain(plan: JobPlan, spec: ObjView, counted: Tally, now: datetime, age: Age) -> list[PodWanted]:
     completions = spec.get("completions")
     parallelism = int(spec.get("parallelism") or 0)
     if completions is None:
@@ -278,9 +277,7 @@ def _wanted_plain(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: d
     return [PodWanted()] * min(missing, BURST)
 
 
-def _missing_indexes(
-    plan: JobPlan, spec: Mapping[str, Any], counted: Tally, parallelism: int, age: Age
-) -> list[PodWanted]:
+def _missing_indexes(plan: JobPlan, spec: ObjView, counted: Tally, parallelism: int, age: Age) -> list[PodWanted]:
     completions = int(spec.get("completions") or 0)
     held: dict[int, Obj] = {}
     surplus: list[Obj] = []

@@ -4,11 +4,10 @@ A pod has a finalizer until it is counted. A terminated pod is first listed in t
 then its finalizer is removed. The counter is incremented when a listed pod is seen without the finalizer.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
 from windlass_controllers.job.failures import FAIL_INDEX, FAIL_JOB, IGNORE, match_failure_policy
@@ -20,17 +19,17 @@ MAX_UNCOUNTED = 500
 """How many pods the status lists at a time. All pods of a large Job would exceed the size limit."""
 
 
-def is_tracked(pod: Mapping[str, Any]) -> bool:
+def is_tracked(pod: ObjView) -> bool:
     """Return whether a pod still waits to be counted."""
     return FINALIZER in (pod["metadata"].get("finalizers") or ())
 
 
-def is_open(pod: Mapping[str, Any]) -> bool:
+def is_open(pod: ObjView) -> bool:
     """Return whether a pod still affects its Job. A counted success does not, but failures are read again."""
     return is_tracked(pod) or phase_of(pod) != "Succeeded"
 
 
-def has_failed(job: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
+def has_failed(job: ObjView, pod: ObjView) -> bool:
     """Return whether a pod counts as failed. One deleted while running does, unless only the Failed phase counts."""
     if phase_of(pod) == "Failed":
         return True
@@ -92,7 +91,7 @@ class Tally:
         return counts
 
 
-def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
+def tally(job: ObjView, pods: Sequence[Obj]) -> Tally:
     """Count a Job's pods on top of its status."""
     spec = job["spec"]
     status = job.get("status") or {}
@@ -110,7 +109,7 @@ def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
     return counts
 
 
-def limit_uncounted(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj]) -> Tally:
+def limit_uncounted(job: ObjView, counted: Tally, pods: Sequence[Obj]) -> Tally:
     """Return the part of a tally that may be written now. Terminated pods beyond the limit wait for a later sync."""
     if len(counted.release) <= MAX_UNCOUNTED:
         return counted
@@ -121,7 +120,7 @@ def limit_uncounted(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj])
     return tally(job, [pod for pod in pods if pod["metadata"]["uid"] not in later])
 
 
-def _count_listed(counts: Tally, listed: Mapping[str, Any], pods: Sequence[Obj]) -> None:
+def _count_listed(counts: Tally, listed: ObjView, pods: Sequence[Obj]) -> None:
     """Count the listed pods that no longer have the finalizer. The others stay listed."""
     waiting = {pod["metadata"]["uid"] for pod in pods if is_tracked(pod)}
     for uid in listed.get("succeeded") or ():
@@ -136,7 +135,7 @@ def _count_listed(counts: Tally, listed: Mapping[str, Any], pods: Sequence[Obj])
             counts.failed += 1
 
 
-def _take(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
+def _take(counts: Tally, job: ObjView, pod: Obj, *, indexed: bool) -> None:
     if is_active(pod):
         counts.active.append(pod)
         if is_ready(pod):
@@ -159,7 +158,7 @@ def _take(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> 
         counts.release.append(pod)
 
 
-def _take_success(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
+def _take_success(counts: Tally, job: ObjView, pod: Obj, *, indexed: bool) -> None:
     """List a success as uncounted. In an Indexed Job, a pod with an invalid or completed index is ignored."""
     uid = pod["metadata"]["uid"]
     index = index_of(pod)
@@ -173,7 +172,7 @@ def _take_success(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: b
         counts.completed.add(index)
 
 
-def _take_failure(counts: Tally, job: Mapping[str, Any], pod: Obj, index: int | None) -> None:
+def _take_failure(counts: Tally, job: ObjView, pod: Obj, index: int | None) -> None:
     found = match_failure_policy(job, pod)
     counts.last_failure = max(counts.last_failure, _finished_at(pod))
     if found.action == FAIL_JOB:
@@ -191,7 +190,7 @@ def _take_failure(counts: Tally, job: Mapping[str, Any], pod: Obj, index: int | 
         counts.failed_indexes.add(index)
 
 
-def _finished_at(pod: Mapping[str, Any]) -> str:
+def _finished_at(pod: ObjView) -> str:
     status = pod.get("status") or {}
     metadata = pod["metadata"]
     ends = [

@@ -1,9 +1,6 @@
 """Builds a pod from a Job's template. Pure."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 from windlass_controllers.job.indexes import ANNOTATION, FAILURES, IGNORED
 from windlass_controllers.job.plan import PodWanted
@@ -14,7 +11,7 @@ INDEX_ENV = "JOB_COMPLETION_INDEX"
 MAX_BASE = 57  # with a dash and the five-character suffix, a name fits in a 63-character DNS label
 
 
-def new_pod(job: Mapping[str, Any], wanted: PodWanted, suffix: str) -> Obj:
+def new_pod(job: ObjView, wanted: PodWanted, suffix: str) -> Obj:
     """Build a pod. One with an index has it in its name, host name, label, annotation and environment."""
     name = job["metadata"]["name"]
     tail = "" if wanted.index is None else f"-{wanted.index}"

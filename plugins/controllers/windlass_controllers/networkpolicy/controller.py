@@ -1,9 +1,8 @@
 """Publishes the addresses behind every NetworkPolicy's selectors, for the nodes that enforce it."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.client import own_key, split_key
@@ -21,7 +20,7 @@ PEER_INDEX = "peer"
 ANYWHERE = "*"
 
 
-def policy_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
+def policy_of(endpoint_slice: ObjView) -> list[str]:
     """Return the key of the policy that a slice belongs to."""
     metadata = endpoint_slice["metadata"]
     if POLICY_LABEL not in labels_of(endpoint_slice):
@@ -29,13 +28,13 @@ def policy_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
     return [f"{metadata['namespace']}/{owner['name']}" for owner in metadata.get("ownerReferences") or ()]
 
 
-def peer_namespaces(policy: Mapping[str, Any]) -> set[str]:
+def peer_namespaces(policy: ObjView) -> set[str]:
     """Return the namespaces that a policy's peers can be in: its own, or `ANYWHERE`."""
     own = policy["metadata"]["namespace"]
     return {own if peer.namespace_selector is None else ANYWHERE for peer in all_pod_peers(policy)}
 
 
-def peer_selections(policy: Mapping[str, Any]) -> list[Selection]:
+def peer_selections(policy: ObjView) -> list[Selection]:
     """Return selections that include all of a policy's peers, whatever labels the namespaces have."""
     own = (policy["metadata"]["namespace"],)
     return [

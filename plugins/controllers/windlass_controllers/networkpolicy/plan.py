@@ -1,9 +1,8 @@
 """Resolves the selectors of a NetworkPolicy to pods, and publishes them to nodes as EndpointSlices. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import from_label_selector
 from windlass_controllers.endpointslice.desired import FAMILIES, PortSet, addresses_of, named_ports_of
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SliceOwner, SlicePlan, plan_slices
@@ -27,7 +26,7 @@ class PeerSelection:
             shut_out = {name for name, labels in namespaces.items() if HAS_USERS in labels and network not in labels}
             self._namespaces -= shut_out - {own_namespace}
 
-    def selects(self, pod: Mapping[str, Any]) -> bool:
+    def selects(self, pod: ObjView) -> bool:
         """Return whether a pod is selected. It must have its own address and must not have terminated."""
         metadata = pod["metadata"]
         return (
@@ -38,20 +37,20 @@ class PeerSelection:
         )
 
 
-def _ports_of(peer: PodPeer, pod: Mapping[str, Any]) -> PortSet:
+def _ports_of(peer: PodPeer, pod: ObjView) -> PortSet:
     named = named_ports_of(pod) if peer.ports else {}
     return PortSet(tuple((*port, named[port], "") for port in peer.ports if port in named))
 
 
-def _endpoint(pod: Mapping[str, Any], addresses: Sequence[str]) -> Obj:
+def _endpoint(pod: ObjView, addresses: Sequence[str]) -> Obj:
     metadata = pod["metadata"]
     reference = {"kind": "Pod", "namespace": metadata["namespace"], "name": metadata["name"], "uid": metadata["uid"]}
     return {"addresses": list(addresses), "conditions": {}, "targetRef": reference}
 
 
 def plan_policy(
-    policy: Mapping[str, Any],
-    pods: Iterable[Mapping[str, Any]],
+    policy: ObjView,
+    pods: Iterable[ObjView],
     namespaces: Mapping[str, Mapping[str, str]],
     existing: Sequence[Obj],
 ) -> SlicePlan:

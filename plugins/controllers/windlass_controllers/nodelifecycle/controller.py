@@ -9,11 +9,9 @@ and the Node before its pods are.
 """
 
 import math
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
-from windlass import NotFoundError, Obj
+from windlass import NotFoundError, Obj, ObjView
 from windlass.apimachinery.names import NODE_LEASE_NAMESPACE
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.clock import housekeeping, rfc3339
@@ -37,7 +35,7 @@ NODE_INDEX = "node"
 READY_INDEX = "ready"
 
 
-def node_index(pod: Mapping[str, Any]) -> list[str]:
+def node_index(pod: ObjView) -> list[str]:
     """Index pods by their node."""
     return [pod["spec"]["nodeName"]] if pod["spec"].get("nodeName") else []
 

@@ -1,10 +1,8 @@
 """Computes a node's taints and conditions from its heartbeats, conditions and cordon. Pure."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import find_condition, set_condition
 from windlass_controllers.taints import NOT_READY, UNREACHABLE, UNSCHEDULABLE
 
@@ -24,13 +22,13 @@ _PRESSURE = {
 _NO_SCHEDULE = frozenset({NOT_READY, UNREACHABLE, UNSCHEDULABLE, *_PRESSURE.values()})
 
 
-def grace_period(lease: Mapping[str, Any] | None) -> float:
+def grace_period(lease: ObjView | None) -> float:
     """Return the seconds that a node may go without a heartbeat: the duration of its Lease, or the default."""
     return float(((lease or {}).get("spec") or {}).get("leaseDurationSeconds") or GRACE_SECONDS)
 
 
 def plan_unknown_conditions(
-    node: Mapping[str, Any], silent_seconds: float, now: str, grace_seconds: float = GRACE_SECONDS
+    node: ObjView, silent_seconds: float, now: str, grace_seconds: float = GRACE_SECONDS
 ) -> list[Obj] | None:
     """Return the node's new conditions if its heartbeat has timed out, or None if nothing changes."""
     if silent_seconds <= grace_seconds:
@@ -50,15 +48,13 @@ def plan_unknown_conditions(
     return conditions if conditions != before else None
 
 
-def ready_status(node: Mapping[str, Any]) -> str:
+def ready_status(node: ObjView) -> str:
     """Return the Ready condition's status, Unknown when there is none."""
     condition = find_condition((node.get("status") or {}).get("conditions"), "Ready")
     return str(condition["status"]) if condition is not None else "Unknown"
 
 
-def plan_taints(
-    node: Mapping[str, Any], now: str, *, may_evict: bool, all_nodes_down: bool = False
-) -> list[Obj] | None:
+def plan_taints(node: ObjView, now: str, *, may_evict: bool, all_nodes_down: bool = False) -> list[Obj] | None:
     """Return the node's new taints, or None if they are unchanged.
 
     This controller's taints follow the conditions and the cordon; others are kept. Without `may_evict`, no NoExecute
@@ -82,7 +78,7 @@ def plan_taints(
     return result if result != before else None
 
 
-def _wanted(node: Mapping[str, Any], *, evicts: bool) -> list[tuple[str, str]]:
+def _wanted(node: ObjView, *, evicts: bool) -> list[tuple[str, str]]:
     spec = node.get("spec") or {}
     conditions = (node.get("status") or {}).get("conditions")
     key = {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
@@ -100,23 +96,23 @@ def _wanted(node: Mapping[str, Any], *, evicts: bool) -> list[tuple[str, str]]:
     return wanted
 
 
-def _id(taint: Mapping[str, Any]) -> tuple[str, str]:
+def _id(taint: ObjView) -> tuple[str, str]:
     return taint["key"], str(taint.get("effect"))
 
 
-def _is_ours(taint: Mapping[str, Any]) -> bool:
+def _is_ours(taint: ObjView) -> bool:
     key, effect = _id(taint)
     if effect == "NoExecute":
         return key in {NOT_READY, UNREACHABLE}
     return effect == "NoSchedule" and key in _NO_SCHEDULE
 
 
-def _has_evicting(node: Mapping[str, Any]) -> bool:
+def _has_evicting(node: ObjView) -> bool:
     taints = (node.get("spec") or {}).get("taints") or ()
     return any(_id(taint) in {(NOT_READY, "NoExecute"), (UNREACHABLE, "NoExecute")} for taint in taints)
 
 
-def needs_eviction(node: Mapping[str, Any]) -> bool:
+def needs_eviction(node: ObjView) -> bool:
     """Return whether the node needs a NoExecute taint that it lacks."""
     return ready_status(node) != "True" and not _has_evicting(node)
 
@@ -153,7 +149,7 @@ class EvictionLimiter:
         return True
 
 
-def not_ready_pod(pod: Mapping[str, Any], now: str) -> list[Obj] | None:
+def not_ready_pod(pod: ObjView, now: str) -> list[Obj] | None:
     """Return the conditions that mark a pod of an unreachable node as not ready, or None if they are unchanged."""
     before = (pod.get("status") or {}).get("conditions") or []
     found = find_condition(before, "Ready")

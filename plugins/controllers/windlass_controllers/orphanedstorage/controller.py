@@ -5,11 +5,9 @@ lose the agent's finalizer once they are deleted. A claim that waits for the nod
 node is out of service. Remote data is left to `remotestorage`.
 """
 
-from collections.abc import Mapping
 from functools import partial
-from typing import Any
 
-from windlass import NotFoundError, Obj, Resource
+from windlass import NotFoundError, Obj, ObjView, Resource
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, VOLUMESNAPSHOTCONTENTS
 from windlass.client import own_key, split_key
 from windlass.controllers.keyed import KeyedController, update_existing
@@ -33,7 +31,7 @@ REPORT_AGAIN_SECONDS = 900.0
 """Events expire, so they are recorded again."""
 
 
-def node_of(resource: Resource, obj: Mapping[str, Any]) -> list[str]:
+def node_of(resource: Resource, obj: ObjView) -> list[str]:
     """Return the node that has an object's data, or that was selected for a pending claim and can be replaced."""
     if resource in FINALIZERS:
         name = None if has_remote_data(obj) else annotations_of(obj).get(MADE_BY_NODE)

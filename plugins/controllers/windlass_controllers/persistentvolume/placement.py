@@ -2,7 +2,6 @@
 
 import zlib
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
 from windlass import ObjView
 from windlass.apimachinery.meta import is_being_deleted, is_ready
@@ -57,7 +56,7 @@ def _is_allowed(labels: Mapping[str, str], terms: Sequence[ObjView]) -> bool:
     )
 
 
-def snapshot_key(content: Mapping[str, Any]) -> str:
+def snapshot_key(content: ObjView) -> str:
     """Return the key of the VolumeSnapshot that a content refers to."""
     reference = content["spec"]["volumeSnapshotRef"]
     return f"{reference['namespace']}/{reference['name']}"

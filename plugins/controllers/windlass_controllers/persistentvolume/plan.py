@@ -6,11 +6,10 @@ its class's provisioner. A volume's phase follows its claim: Available, Bound, R
 volume reclaims it.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_controllers.persistentvolume.attributes import plan_modification, reject_provisioning
@@ -65,14 +64,14 @@ class View:
     """
 
     volume: Callable[[str], Obj | None]
-    candidates: Callable[[Mapping[str, Any]], Iterable[Obj]]
+    candidates: Callable[[ObjView], Iterable[Obj]]
     classes: Callable[[], Iterable[Obj]]
     storage_class: Callable[[str], Obj | None]
     node: Callable[[str], Obj | None]
     provisioner_nodes: Callable[[str], Iterable[Obj]] = lambda _provisioner: ()
-    origin: Callable[[Mapping[str, Any]], str | None] = lambda _claim: ""
-    snapshot_content: Callable[[Mapping[str, Any]], Obj | None] = lambda _claim: None
-    source_writer: Callable[[Mapping[str, Any]], str] = lambda _claim: ""
+    origin: Callable[[ObjView], str | None] = lambda _claim: ""
+    snapshot_content: Callable[[ObjView], Obj | None] = lambda _claim: None
+    source_writer: Callable[[ObjView], str] = lambda _claim: ""
 
 
 def plan_claim(claim: Obj, view: View, now: str) -> Step:
@@ -190,7 +189,7 @@ def _wait_for_writer(claim: Obj, pod: str) -> Step:
     return claim_phase(claim, "Pending", event)
 
 
-def plan_volume(volume: Obj, claim: Mapping[str, Any] | None, now: str) -> Step:
+def plan_volume(volume: Obj, claim: ObjView | None, now: str) -> Step:
     """Return the next step for a volume. `claim` is the claim that its claimRef names, if that exists."""
     reference = claim_ref(volume)
     if not reference.get("uid"):

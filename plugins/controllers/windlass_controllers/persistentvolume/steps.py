@@ -7,9 +7,8 @@ two claims that choose one volume update the same object, and one gets a conflic
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
-from windlass import Obj, Resource
+from windlass import Obj, ObjView, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.objects import annotations_of
 from windlass_kinds.objects.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_ref, keep_for, storage_class_of
@@ -83,12 +82,12 @@ def claim_phase(claim: Obj, phase: str, event: StepEvent | None = None) -> Step:
     return Step(PERSISTENTVOLUMECLAIMS, written, "status", event)
 
 
-def phase_of(obj: Mapping[str, Any]) -> str:
+def phase_of(obj: ObjView) -> str:
     """Return the phase of a claim or volume."""
     return str((obj.get("status") or {}).get("phase") or "")
 
 
-def attributes_class_of(obj: Mapping[str, Any]) -> str:
+def attributes_class_of(obj: ObjView) -> str:
     """Return the VolumeAttributesClass of a claim or volume, or '' if it has none."""
     return str(obj["spec"].get("volumeAttributesClassName") or "")
 
@@ -101,6 +100,6 @@ def volume_phase(volume: Obj, phase: str, now: str, failure: StepEvent | None = 
     return Step(PERSISTENTVOLUMES, {**volume, "status": status}, "status", failure)
 
 
-def class_key(obj: Mapping[str, Any]) -> str:
+def class_key(obj: ObjView) -> str:
     """Return the index value of a claim's or volume's class."""
     return f"class/{storage_class_of(obj)}"

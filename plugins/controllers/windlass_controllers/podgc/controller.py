@@ -5,12 +5,10 @@ with which an operator confirms that it is shut down. Without the taint they are
 writers.
 """
 
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
-from windlass import ConflictError, NotFoundError, Obj
+from windlass import ConflictError, NotFoundError, Obj, ObjView
 from windlass.apis.resources import NODES, PODS
 from windlass.client import own_key, split_key
 from windlass.clock import housekeeping, rfc3339
@@ -36,7 +34,7 @@ ENDED_INDEX = "ended"
 COUNT_SECONDS = 20.0
 
 
-def _ended(pod: Mapping[str, Any]) -> list[str]:
+def _ended(pod: ObjView) -> list[str]:
     return [ENDED] if phase_of(pod) in {"Succeeded", "Failed"} and not is_being_deleted(pod) else []
 
 

@@ -6,9 +6,8 @@ agents and the node authorizer treat both alike. It says nothing about where the
 
 from collections.abc import Mapping
 from functools import partial
-from typing import Any
 
-from windlass import Obj, Resource
+from windlass import Obj, ObjView, Resource
 from windlass.apimachinery.meta import is_ready
 from windlass.apis.resources import (
     NODES,
@@ -43,23 +42,23 @@ RESOURCES = {resource.plural: resource for resource in (PERSISTENTVOLUMES, VOLUM
 REPORT_AGAIN_SECONDS = 900.0
 
 
-def _assigned(obj: Mapping[str, Any]) -> list[str]:
+def _assigned(obj: ObjView) -> list[str]:
     node = annotations_of(obj).get(MADE_BY_NODE)
     return [node] if node and has_remote_data(obj) else []
 
 
-def _driver(obj: Mapping[str, Any]) -> str:
+def _driver(obj: ObjView) -> str:
     return str(obj["spec"].get("driver") or annotations_of(obj).get(PROVISIONED_BY, ""))
 
 
-def _volume_handle(volume: Mapping[str, Any]) -> list[str]:
+def _volume_handle(volume: ObjView) -> list[str]:
     if not _assigned(volume):
         return []
     handle = (volume["spec"].get("csi") or {}).get("volumeHandle") or volume["metadata"]["name"]
     return [f"{_driver(volume)}^{handle}"]
 
 
-def _source_handle(content: Mapping[str, Any]) -> list[str]:
+def _source_handle(content: ObjView) -> list[str]:
     return [f"{_driver(content)}^{content['spec']['source'].get('volumeHandle')}"]
 
 

@@ -1,16 +1,15 @@
 """The claims of a StatefulSet's pods: their names, specs and owners. Pure."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import get_controller_of, labels_of, new_controller_ref
 from windlass_controllers.statefulset.identity import claim_name, claim_templates, ordinal_of, ordinals
 
-Owners = Sequence[Mapping[str, Any]]
+Owners = Sequence[ObjView]
 
 
-def wanted_claims(stateful_set: Mapping[str, Any], ordinal: int) -> Iterator[Obj]:
+def wanted_claims(stateful_set: ObjView, ordinal: int) -> Iterator[Obj]:
     """Yield the desired claims of one pod."""
     selected = (stateful_set["spec"].get("selector") or {}).get("matchLabels") or {}
     for template in claim_templates(stateful_set):
@@ -27,7 +26,7 @@ def wanted_claims(stateful_set: Mapping[str, Any], ordinal: int) -> Iterator[Obj
         yield {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": template["spec"]}
 
 
-def is_claim_of(stateful_set: Mapping[str, Any], name: str) -> bool:
+def is_claim_of(stateful_set: ObjView, name: str) -> bool:
     """Return whether a claim's name matches one of the StatefulSet's templates."""
     for template in claim_templates(stateful_set):
         prefix = f"{template['metadata'].get('name', '')}-{stateful_set['metadata']['name']}-"
@@ -36,18 +35,18 @@ def is_claim_of(stateful_set: Mapping[str, Any], name: str) -> bool:
     return False
 
 
-def _policy(stateful_set: Mapping[str, Any], moment: str) -> str:
+def _policy(stateful_set: ObjView, moment: str) -> str:
     policy = stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     return str(policy.get(moment) or "Retain")
 
 
-def is_owned_by_former_pod(claim: Mapping[str, Any], name: str) -> bool:
+def is_owned_by_former_pod(claim: ObjView, name: str) -> bool:
     """Return whether a claim is owned by a deleted pod of that name, and so is about to be garbage collected."""
     owners = claim["metadata"].get("ownerReferences") or ()
     return any(owner.get("kind") == "Pod" and owner.get("name") == name for owner in owners)
 
 
-def wanted_owners(stateful_set: Mapping[str, Any], pod: Mapping[str, Any], claim: Mapping[str, Any]) -> Owners | None:
+def wanted_owners(stateful_set: ObjView, pod: ObjView, claim: ObjView) -> Owners | None:
     """Return the owners that the retention policy requires for a claim, or None if it already has them.
 
     The StatefulSet owns a claim that is deleted with it. A pod owns a claim that is deleted when that pod is scaled
@@ -62,7 +61,7 @@ def wanted_owners(stateful_set: Mapping[str, Any], pod: Mapping[str, Any], claim
             return None
         ours.add(controller["uid"])
     scaled_down = ordinal_of(stateful_set, pod) not in ordinals(stateful_set)
-    owner: Mapping[str, Any] | None = None
+    owner: ObjView | None = None
     if scaled_down and _policy(stateful_set, "whenScaled") == "Delete":
         owner = pod
     elif _policy(stateful_set, "whenDeleted") == "Delete":

@@ -10,9 +10,8 @@ A plan's cost depends on the pods that exist, and never on `replicas`, which may
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age
 from windlass.objects import is_being_deleted
@@ -42,7 +41,7 @@ class StatefulPlan:
 class _Set:
     """A StatefulSet and its pods at one moment."""
 
-    spec: Mapping[str, Any]
+    spec: ObjView
     wanted: range
     held: Mapping[int, Obj]
     revisions: Revisions
@@ -66,17 +65,17 @@ class _Set:
         """The wanted ordinals that have a pod, in ascending order."""
         return sorted(ordinal for ordinal in self.held if ordinal in self.wanted)
 
-    def wait(self, pod: Mapping[str, Any]) -> float | None:
+    def wait(self, pod: ObjView) -> float | None:
         return seconds_until_available(pod, int(self.spec.get("minReadySeconds") or 0), self.age)
 
-    def healthy(self, pod: Mapping[str, Any]) -> bool:
+    def healthy(self, pod: ObjView) -> bool:
         return not is_being_deleted(pod) and phase_of(pod) == "Running" and self.wait(pod) == 0
 
-    def is_updated(self, pod: Mapping[str, Any]) -> bool:
+    def is_updated(self, pod: ObjView) -> bool:
         return has_revision(pod, self.revisions.update)
 
 
-def plan_pods(stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, age: Age) -> StatefulPlan:
+def plan_pods(stateful_set: ObjView, pods: Sequence[Obj], revisions: Revisions, age: Age) -> StatefulPlan:
     """Return the next steps. `pods` are the owned pods; those whose names have no ordinal are ignored."""
     numbered = ((ordinal_of(stateful_set, pod), pod) for pod in pods)
     held = {ordinal: pod for ordinal, pod in numbered if ordinal is not None}
@@ -164,9 +163,7 @@ def _update(state: _Set, plan: StatefulPlan) -> None:
         plan.delete.append(pod)
 
 
-def plan_status(
-    stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, collisions: int, age: Age
-) -> Obj:
+def plan_status(stateful_set: ObjView, pods: Sequence[Obj], revisions: Revisions, collisions: int, age: Age) -> Obj:
     """Return the status. Once an update has reached every pod, its revision becomes the current one."""
     spec = stateful_set["spec"]
     before = stateful_set.get("status") or {}

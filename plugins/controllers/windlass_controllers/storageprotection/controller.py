@@ -4,11 +4,9 @@ It keeps claims while they are used or copied, volumes while they are bound, and
 them.
 """
 
-from collections.abc import Mapping
 from functools import partial
-from typing import Any
 
-from windlass import NotFoundError, Obj, Resource
+from windlass import NotFoundError, Obj, ObjView, Resource
 from windlass.apis.resources import (
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
@@ -43,7 +41,7 @@ COPY_CHECK_SECONDS = 60.0
 """How often a kept claim is checked and reported again. A content can be deleted without a change to its snapshot."""
 
 
-def claim_keys(pod: Mapping[str, Any]) -> list[str]:
+def claim_keys(pod: ObjView) -> list[str]:
     """Index pods by the claims that they use."""
     return [f"{pod['metadata'].get('namespace', '')}/{name}" for name, _ in claims_of(pod)]
 

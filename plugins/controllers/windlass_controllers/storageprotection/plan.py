@@ -5,10 +5,9 @@ also in use while a snapshot or a clone copies it. A finalizer that is added onl
 claim that is deleted right after the snapshot is created.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import is_being_deleted
 from windlass_controllers.pods import phase_of
 from windlass_kinds.objects.volumes import claims_of, is_owned
@@ -20,12 +19,12 @@ VOLUME_FINALIZER = "kubernetes.io/pv-protection"
 ATTRIBUTES_FINALIZER = "kubernetes.io/vac-protection"
 
 
-def is_used(claim: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> bool:
+def is_used(claim: ObjView, pods: Iterable[ObjView]) -> bool:
     """Return whether a scheduled pod uses the claim. An unscheduled pod could no longer start."""
     return any(_uses(pod, claim) for pod in pods if (pod.get("spec") or {}).get("nodeName"))
 
 
-def _uses(pod: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
+def _uses(pod: ObjView, claim: ObjView) -> bool:
     for name, ephemeral in claims_of(pod):
         if name == claim["metadata"]["name"]:
             # An ephemeral claim is deleted with its pod, and need not wait for a terminated one.
@@ -33,7 +32,7 @@ def _uses(pod: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
     return False
 
 
-def is_being_taken(snapshot: Mapping[str, Any], content: Mapping[str, Any] | None) -> bool:
+def is_being_taken(snapshot: ObjView, content: ObjView | None) -> bool:
     """Return whether a snapshot still needs its source claim. One that cannot get a content does not."""
     status = snapshot.get("status") or {}
     if status.get("readyToUse"):
@@ -41,7 +40,7 @@ def is_being_taken(snapshot: Mapping[str, Any], content: Mapping[str, Any] | Non
     return content is not None or not (status.get("error") or is_being_deleted(snapshot))
 
 
-def attributes_classes(obj: Mapping[str, Any]) -> list[str]:
+def attributes_classes(obj: ObjView) -> list[str]:
     """Return the VolumeAttributesClasses that a claim or a volume requests, has, or is changing to."""
     status = obj.get("status") or {}
     names = (

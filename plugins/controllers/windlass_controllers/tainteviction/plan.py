@@ -2,9 +2,8 @@
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.clock import Age, rfc3339
 from windlass_controllers.pods import disrupted_status
 from windlass_controllers.taints import Taint, eviction_seconds
@@ -16,8 +15,8 @@ def taint_id(taint: Taint) -> tuple[str, str]:
 
 
 def plan_eviction(
-    pod: Mapping[str, Any],
-    node: Mapping[str, Any] | None,
+    pod: ObjView,
+    node: ObjView | None,
     first_seen: Mapping[tuple[str, str], str],
     age: Age,
 ) -> float | None:
@@ -35,7 +34,7 @@ def plan_eviction(
     return None if left is None else max(0.0, left)
 
 
-def disruption_status(pod: Mapping[str, Any], now: datetime) -> Obj:
+def disruption_status(pod: ObjView, now: datetime) -> Obj:
     """Return the pod's status with a condition that explains its deletion."""
     message = "Taint manager: deleting due to NoExecute taint"
     return disrupted_status(pod, "DeletionByTaintManager", message, rfc3339(now))

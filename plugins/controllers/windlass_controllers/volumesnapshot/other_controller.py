@@ -1,9 +1,6 @@
 """Detects Kubernetes' snapshot-controller, which the charts of many CSI drivers install."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apis.resources import DEPLOYMENTS, LEASES, STATEFULSETS
 from windlass.clock import Ages
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -14,7 +11,7 @@ FAILOVER_SECONDS = 30
 """How long after its expiry the Lease still counts, so that another replica can take it."""
 
 
-def _index(workload: Mapping[str, Any]) -> list[str]:
+def _index(workload: ObjView) -> list[str]:
     """Index a workload if a ready pod of it runs the controller's image, from any registry."""
     images = (container.get("image") or "" for container in workload["spec"]["template"]["spec"]["containers"])
     names = (image.partition("@")[0].rpartition("/")[2].partition(":")[0] for image in images)

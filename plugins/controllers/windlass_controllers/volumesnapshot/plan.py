@@ -12,11 +12,10 @@ which block deletions where it does not run. The source claim is kept by `storag
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from datetime import UTC, datetime
-from typing import Any
 
-from windlass import Obj, WindlassError
+from windlass import Obj, ObjView, WindlassError
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, from_bytes, is_being_deleted
 from windlass_kinds.objects.volumes import (
@@ -40,19 +39,19 @@ class NoSnapshotError(WindlassError):
     """A snapshot cannot be created at the moment."""
 
 
-def source_claim_keys(snapshot: Mapping[str, Any]) -> list[str]:
+def source_claim_keys(snapshot: ObjView) -> list[str]:
     """Index snapshots by the claim that they copy."""
     name = snapshot["spec"]["source"].get("persistentVolumeClaimName")
     return [f"{snapshot['metadata']['namespace']}/{name}"] if name else []
 
 
-def content_name(snapshot: Mapping[str, Any]) -> str:
+def content_name(snapshot: ObjView) -> str:
     """Return the name of a snapshot's content: the pre-provisioned one, or one derived from its UID."""
     named = snapshot["spec"]["source"].get("volumeSnapshotContentName")
     return str(named or f"snapcontent-{snapshot['metadata']['uid']}")
 
 
-def choose_class(snapshot: Mapping[str, Any], driver: str, classes: Iterable[Obj]) -> Obj:
+def choose_class(snapshot: ObjView, driver: str, classes: Iterable[Obj]) -> Obj:
     """Return the snapshot's class, by name or as the driver's default. Raises NoSnapshotError."""
     name = snapshot["spec"].get("volumeSnapshotClassName")
     candidates = [
@@ -73,7 +72,7 @@ def choose_class(snapshot: Mapping[str, Any], driver: str, classes: Iterable[Obj
     return candidates[0]
 
 
-def _is_default(snapshot_class: Mapping[str, Any], driver: str) -> bool:
+def _is_default(snapshot_class: ObjView, driver: str) -> bool:
     return snapshot_class["driver"] == driver and annotations_of(snapshot_class).get(IS_DEFAULT) == "true"
 
 
@@ -159,7 +158,7 @@ def bound_content(snapshot: Obj, content: Obj) -> Obj:
     return {**content, "metadata": {**metadata, "annotations": kept, "finalizers": finalizers}, "spec": spec}
 
 
-def mirrored_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj:
+def mirrored_status(snapshot: ObjView, content: ObjView) -> Obj:
     """Derive a snapshot's status from its content. Raises NoSnapshotError if that is bound to another snapshot."""
     reference = content["spec"]["volumeSnapshotRef"]
     metadata = snapshot["metadata"]
@@ -180,12 +179,12 @@ def mirrored_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> 
     return status
 
 
-def is_protected(content: Mapping[str, Any]) -> bool:
+def is_protected(content: ObjView) -> bool:
     """Return whether a content has its finalizer."""
     return CONTENT_FINALIZER in (content["metadata"].get("finalizers") or ())
 
 
-def snapshot_finalizers(snapshot: Mapping[str, Any], *, is_restored: bool) -> list[str]:
+def snapshot_finalizers(snapshot: ObjView, *, is_restored: bool) -> list[str]:
     """Return the finalizers that a snapshot should have. `is_restored`: a claim waits for its data."""
     finalizers = list(snapshot["metadata"].get("finalizers") or ())
     if not is_restored:
@@ -195,7 +194,7 @@ def snapshot_finalizers(snapshot: Mapping[str, Any], *, is_restored: bool) -> li
     return [*finalizers, RESTORE_FINALIZER]
 
 
-def has_lost_snapshot(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
+def has_lost_snapshot(content: ObjView, snapshot: ObjView | None) -> bool:
     """Return whether a content's snapshot was deleted. `snapshot` is the one with its name, if any.
 
     An imported content without the finalizer has never had a snapshot here. Its UID is from another cluster.
@@ -206,13 +205,13 @@ def has_lost_snapshot(content: Mapping[str, Any], snapshot: Mapping[str, Any] | 
     return bool(uid) and (snapshot is None or snapshot["metadata"]["uid"] != uid)
 
 
-def is_orphaned_content(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
+def is_orphaned_content(content: ObjView, snapshot: ObjView | None) -> bool:
     """Return whether a content has lost its snapshot and should be deleted."""
     is_lost = has_lost_snapshot(content, snapshot)
     return is_lost and content["spec"]["deletionPolicy"] == "Delete" and not is_being_deleted(content)
 
 
-def may_have_copy(content: Mapping[str, Any]) -> bool:
+def may_have_copy(content: ObjView) -> bool:
     """Return whether a sidecar stores a copy for a content, or is creating one.
 
     Without a copy, there may be no sidecar.

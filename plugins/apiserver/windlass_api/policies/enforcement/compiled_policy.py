@@ -3,12 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from windlass.apimachinery.types import ObjView
 from windlass_api.policies.enforcement.violation import Violation
 from windlass_kinds.admissionregistration.v1.policy import variables_of
 from windlass_kinds.cel import Budget, BudgetError, EvaluationError, Program
 from windlass_kinds.cel.admission import Environment
-
-Part = Mapping[str, Any]
 
 
 class LazyVariables(dict[str, Any]):
@@ -31,7 +30,7 @@ class LazyVariables(dict[str, Any]):
 class CompiledPolicy:
     """Evaluates one policy against writes."""
 
-    def __init__(self, spec: Part) -> None:
+    def __init__(self, spec: ObjView) -> None:
         environment = Environment(variables_of(dict(spec)))
         self._ignores_failures = spec.get("failurePolicy") == "Ignore"
         self._variables = {

@@ -1,18 +1,17 @@
 """Find the parameter objects that a binding gives its policy."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.selectors import from_label_selector
+from windlass.apimachinery.types import ObjView
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass_api.dynamic_admission.versions import read_as
 from windlass_api.policies.enforcement.violation import Violation
 
-Part = Mapping[str, Any]
 
-
-def parameters_of(policy: Part, binding: Part, request: AdmissionRequest) -> Iterator[Any]:
+def parameters_of(policy: ObjView, binding: ObjView, request: AdmissionRequest) -> Iterator[Any]:
     """Yield each parameter object, or None for a policy without parameters, or a Violation if they are missing."""
     kind = policy.get("paramKind")
     reference = binding.get("paramRef")
@@ -24,7 +23,7 @@ def parameters_of(policy: Part, binding: Part, request: AdmissionRequest) -> Ite
         yield Violation(f"failed to find resource referenced by paramKind: '{kind['apiVersion']}, Kind={kind['kind']}'")
         return
     namespace = reference.get("namespace") or (request.namespace if resource.namespaced else "")
-    found: Sequence[Part]
+    found: Sequence[ObjView]
     if reference.get("name"):
         named = request.reader.get(resource.qualified, namespace, reference["name"])
         found = [] if named is None else read_as(resource, [named], request.reader)

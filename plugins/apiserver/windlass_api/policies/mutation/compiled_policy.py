@@ -1,9 +1,8 @@
 """The expressions of one MutatingAdmissionPolicy, compiled. Imported lazily, because CEL is slow to import."""
 
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass_api.dynamic_admission.matching import namespace_of, variables
 from windlass_api.dynamic_admission.versions import kind_of
@@ -13,8 +12,6 @@ from windlass_kinds.admissionregistration.v1.mutating_policy import PATCH_FIELDS
 from windlass_kinds.admissionregistration.v1.policy import variables_of
 from windlass_kinds.cel import Budget, BudgetError, EvaluationError, Program
 from windlass_kinds.cel.admission import Environment
-
-Part = Mapping[str, Any]
 
 
 class Outcome(NamedTuple):
@@ -27,7 +24,7 @@ class Outcome(NamedTuple):
 class CompiledMutations:
     """Evaluates one policy against writes."""
 
-    def __init__(self, spec: Part) -> None:
+    def __init__(self, spec: ObjView) -> None:
         environment = Environment(variables_of(dict(spec)))
         self._variables = {
             variable["name"]: environment.declare(variable["name"], variable["expression"])
@@ -41,7 +38,7 @@ class CompiledMutations:
             patch = mutation[PATCH_FIELDS[mutation["patchType"]]]
             self._mutations.append(environment.compile(patch["expression"], can_patch=True))
 
-    def run(self, request: AdmissionRequest, parameters: Part | None) -> Outcome:
+    def run(self, request: AdmissionRequest, parameters: ObjView | None) -> Outcome:
         """Return the outcome for a write, which is not changed."""
         budget = Budget()
         inputs = {**variables(request), "namespaceObject": namespace_of(request), "params": parameters}

@@ -1,15 +1,14 @@
 """Mutating and validating webhook configurations."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from functools import partial
-from typing import Any
 
 from windlass.apimachinery.field_errors import duplicate, invalid, invalid_each, not_supported
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.schema import Bytes, Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.resources import MUTATINGWEBHOOKCONFIGURATIONS, VALIDATINGWEBHOOKCONFIGURATIONS
@@ -134,7 +133,7 @@ class WebhookStrategy(Strategy):
         return found
 
 
-def _validate_webhook(webhook: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+def _validate_webhook(webhook: ObjView, path: str) -> Iterator[FieldError]:
     name = webhook["name"]
     seconds = webhook["timeoutSeconds"]
     yield from invalid_each(f"{path}.name", name, validate_dns1123_subdomain(name))

@@ -1,11 +1,10 @@
 """Detect name conflicts between CRDs, and compute their status. Pure."""
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from windlass.apimachinery.meta import set_condition
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_kinds.apiextensions.v1.definition import ESTABLISHED, NAMES_ACCEPTED
 
 _CONFLICT_REASONS = (
@@ -76,9 +75,7 @@ def _age(definition: Obj) -> tuple[str, str]:
     return definition["metadata"]["creationTimestamp"], definition["metadata"]["uid"]
 
 
-def _accept(
-    wanted: Mapping[str, Any], before: Mapping[str, Any], resources: set[str], kinds: set[str]
-) -> tuple[Obj, str, str]:
+def _accept(wanted: ObjView, before: ObjView, resources: set[str], kinds: set[str]) -> tuple[Obj, str, str]:
     """Return the accepted names, with the reason and message of the first conflict.
 
     A conflicting name keeps its old value.

@@ -1,8 +1,7 @@
 """Validation of CustomResourceDefinitions."""
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Iterator, Sequence
 
 from windlass.aio.fairness import import_off_loop
 from windlass.apimachinery import names
@@ -18,6 +17,7 @@ from windlass.apimachinery.field_errors import (
 )
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.structural.structure import schema_at
+from windlass.apimachinery.types import ObjView
 from windlass.errors import FieldError
 from windlass_kinds.admissionregistration.v1.client_config import (
     validate_client_config,
@@ -25,7 +25,6 @@ from windlass_kinds.admissionregistration.v1.client_config import (
 )
 from windlass_kinds.apiextensions.v1.structural import has_rules, validate_schema
 
-Part = Mapping[str, Any]
 COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int64", "password")
 MAX_WARNING_LENGTH = 256
@@ -34,7 +33,7 @@ APPROVED = "api-approved.kubernetes.io"
 APPROVAL = f'protected groups must have approval annotation "{APPROVED}", see https://github.com/kubernetes/enhancements/pull/1111'
 
 
-def validate_definition(obj: Part, excused: Collection[str] = ()) -> list[FieldError]:
+def validate_definition(obj: ObjView, excused: Collection[str] = ()) -> list[FieldError]:
     """Check a whole definition. The cost of the `excused` CEL expressions is not limited."""
     spec = obj["spec"]
     metadata = obj["metadata"]
@@ -63,7 +62,7 @@ def validate_definition(obj: Part, excused: Collection[str] = ()) -> list[FieldE
     return found
 
 
-def costly_expressions_of(stored: Part) -> set[str]:
+def costly_expressions_of(stored: ObjView) -> set[str]:
     """Return the CEL expressions of a stored definition that exceed the cost limits."""
     schemas = [version["schema"]["openAPIV3Schema"] for version in stored["spec"]["versions"]]
     if not any(map(has_rules, schemas)):
@@ -74,7 +73,7 @@ def costly_expressions_of(stored: Part) -> set[str]:
     return {expression for schema in schemas for expression in costly_expressions(schema)}
 
 
-def validate_accepted_names(obj: Part) -> list[FieldError]:
+def validate_accepted_names(obj: ObjView) -> list[FieldError]:
     """Check `status.acceptedNames`, which is empty until the names are accepted."""
     accepted = (obj.get("status") or {}).get("acceptedNames") or {}
     return [
@@ -103,7 +102,7 @@ def _validate_group(group: str) -> Iterator[FieldError]:
         yield invalid("spec.group", group, "should be a domain with at least one dot")
 
 
-def _validate_names(declared: Part, path: str) -> Iterator[FieldError]:
+def _validate_names(declared: ObjView, path: str) -> Iterator[FieldError]:
     for key in ("plural", "singular", "kind", "listKind"):
         text = declared.get(key) or ""
         problems = names.validate_dns1035_label(text.lower() if key.endswith("ind") else text)
@@ -122,7 +121,7 @@ def _validate_names(declared: Part, path: str) -> Iterator[FieldError]:
             yield from invalid_each(f"{path}.{key}[{index}]", text, names.validate_dns1035_label(text))
 
 
-def _validate_versions(versions: Sequence[Part], excused: Collection[str]) -> Iterator[FieldError]:
+def _validate_versions(versions: Sequence[ObjView], excused: Collection[str]) -> Iterator[FieldError]:
     seen: set[str] = set()
     for index, version in enumerate(versions):
         path = f"spec.versions[{index}]"
@@ -140,7 +139,7 @@ def _validate_versions(versions: Sequence[Part], excused: Collection[str]) -> It
         )
 
 
-def _validate_version(version: Part, path: str, excused: Collection[str]) -> Iterator[FieldError]:
+def _validate_version(version: ObjView, path: str, excused: Collection[str]) -> Iterator[FieldError]:
     schema = (version.get("schema") or {}).get("openAPIV3Schema")
     if schema is None:
         yield required(f"{path}.schema.openAPIV3Schema", "schemas are required")
@@ -177,7 +176,7 @@ def _validate_json_path(text: str, path: str) -> Iterator[FieldError]:
         yield invalid(path, text, "must be a simple json path starting with .")
 
 
-def _validate_selectable(schema: Part, text: str, path: str) -> Iterator[FieldError]:
+def _validate_selectable(schema: ObjView, text: str, path: str) -> Iterator[FieldError]:
     """Check that a field is a scalar that the schema declares."""
     problems = list(_validate_json_path(text, path))
     if problems:
@@ -197,7 +196,7 @@ def _validate_selectable(schema: Part, text: str, path: str) -> Iterator[FieldEr
         )
 
 
-def _validate_scale(scale: Part, path: str) -> Iterator[FieldError]:
+def _validate_scale(scale: ObjView, path: str) -> Iterator[FieldError]:
     wanted = {
         "specReplicasPath": (".spec.",),
         "statusReplicasPath": (".status.",),
@@ -219,7 +218,7 @@ def _validate_scale(scale: Part, path: str) -> Iterator[FieldError]:
         yield from problems
 
 
-def _validate_conversion(conversion: Part, path: str) -> Iterator[FieldError]:
+def _validate_conversion(conversion: ObjView, path: str) -> Iterator[FieldError]:
     strategy = conversion.get("strategy")
     webhook = conversion.get("webhook")
     if strategy not in ("None", "Webhook"):

@@ -1,14 +1,12 @@
 """Validation of Jobs and their updates. Pure."""
 
 import re
-from collections.abc import Mapping
-from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import immutable, invalid, not_supported, required
 from windlass.apimachinery.meta import find_condition, labels_of
 from windlass.apimachinery.selectors import from_label_selector
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.errors import FieldError
 from windlass_kinds.batch.v1.policy_validation import validate_failure_policy, validate_success_policy
@@ -24,7 +22,7 @@ RESTART_POLICIES = ("OnFailure", "Never")
 SCHEDULING = ("nodeSelector", "tolerations", "schedulingGates")
 
 
-def is_indexed(spec: Mapping[str, Any]) -> bool:
+def is_indexed(spec: ObjView) -> bool:
     """Return whether completions have an index."""
     return bool(spec.get("completionMode") == "Indexed")
 
@@ -42,7 +40,7 @@ def default_job_spec(spec: Obj) -> None:
     spec.setdefault("podReplacementPolicy", "Failed" if "podFailurePolicy" in spec else "TerminatingOrFailed")
 
 
-def validate_job_spec(spec: Mapping[str, Any], path: str) -> list[FieldError]:
+def validate_job_spec(spec: ObjView, path: str) -> list[FieldError]:
     """Check the counts, the policies and the template. `validate_selector` checks the selector."""
     template = spec.get("template") or {}
     pod_spec = template.get("spec") or {}
@@ -72,7 +70,7 @@ def _is_manager_name(text: str) -> bool:
     return match is not None and len(text) <= MAX_MANAGED_BY and not names.validate_dns1123_subdomain(match[1])
 
 
-def _validate_indexed(spec: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_indexed(spec: ObjView, path: str) -> list[FieldError]:
     found: list[FieldError] = []
     if not is_indexed(spec):
         found += [
@@ -93,7 +91,7 @@ def _validate_indexed(spec: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-def _validate_index_limits(spec: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_index_limits(spec: ObjView, path: str) -> list[FieldError]:
     """Keep `status.failedIndexes` small."""
     is_large = (spec.get("completions") or 0) > MAX_PARALLEL_INDEXES and spec.get("backoffLimitPerIndex") is not None
     if is_large and spec.get("maxFailedIndexes") is None:
@@ -106,7 +104,7 @@ def _validate_index_limits(spec: Mapping[str, Any], path: str) -> list[FieldErro
     ]
 
 
-def validate_selector(spec: Mapping[str, Any], path: str) -> list[FieldError]:
+def validate_selector(spec: ObjView, path: str) -> list[FieldError]:
     """Check that the selector matches the template's labels."""
     selector = spec.get("selector")
     if selector is None:
@@ -119,7 +117,7 @@ def validate_selector(spec: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
+def validate_job_update(new: ObjView, old: ObjView) -> list[FieldError]:
     """Reject changes to the selector, the template, the policies and the completions.
 
     An elastic indexed Job may change its completions.
@@ -141,7 +139,7 @@ def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[
     return found
 
 
-def _is_idle(job: Mapping[str, Any]) -> bool:
+def _is_idle(job: ObjView) -> bool:
     """Return whether a Job is suspended, and has either never started or stopped all of its pods."""
     if not (job.get("spec") or {}).get("suspend"):
         return False
@@ -150,7 +148,7 @@ def _is_idle(job: Mapping[str, Any]) -> bool:
     return not status.get("active") and (not status.get("startTime") or suspended.get("status") == "True")
 
 
-def _template(spec: Mapping[str, Any], *, loose: bool) -> Obj:
+def _template(spec: ObjView, *, loose: bool) -> Obj:
     """Return the template. For an idle Job, omit what may change: scheduling directives and resources."""
     template = dict(spec.get("template") or {})
     if loose:

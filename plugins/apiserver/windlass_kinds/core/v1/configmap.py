@@ -1,14 +1,13 @@
 """ConfigMaps."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import forbidden, invalid, too_long
 from windlass.apimachinery.schema import Bool, Bytes, MapOf, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CONFIGMAPS
@@ -43,7 +42,7 @@ def validate_keys(values: Iterable[str], path: str) -> list[FieldError]:
     return [invalid(f"{path}[{key}]", key, why) for key in values for why in names.validate_config_key(key)]
 
 
-def validate_frozen(new: Mapping[str, Any], old: Mapping[str, Any], fields: tuple[str, ...]) -> list[FieldError]:
+def validate_frozen(new: ObjView, old: ObjView, fields: tuple[str, ...]) -> list[FieldError]:
     """Reject changes to an immutable ConfigMap or Secret."""
     if not old.get("immutable"):
         return []

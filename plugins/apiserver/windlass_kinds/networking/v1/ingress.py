@@ -1,8 +1,6 @@
 """Ingresses: route external HTTP requests to Services, by host name and path."""
 
-from collections.abc import Mapping
 from datetime import datetime
-from typing import Any
 
 from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
@@ -10,7 +8,7 @@ from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import TypedLocalObjectReference
 from windlass.apis.meta.v1 import ApiObject
@@ -197,7 +195,7 @@ def _validate_host(host: str, path: str) -> list[FieldError]:
     return invalid_each(path, host, names.validate_dns1123_subdomain(host))
 
 
-def _validate_rule(rule: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_rule(rule: ObjView, path: str) -> list[FieldError]:
     host = rule.get("host") or ""
     found = (_no_address(host, f"{path}.host") or _validate_host(host, f"{path}.host")) if host else []
     if rule.get("http") is None:
@@ -210,7 +208,7 @@ def _validate_rule(rule: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-def _validate_path(route: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_path(route: ObjView, path: str) -> list[FieldError]:
     text = route.get("path") or ""
     kind = route.get("pathType")
     found: list[FieldError] = []
@@ -224,7 +222,7 @@ def _validate_path(route: Mapping[str, Any], path: str) -> list[FieldError]:
     return found + validate_backend(route.get("backend") or {}, f"{path}.backend")
 
 
-def validate_typed_reference(reference: Mapping[str, Any], path: str) -> list[FieldError]:
+def validate_typed_reference(reference: ObjView, path: str) -> list[FieldError]:
     """Check a reference by API group, kind and name."""
     group = reference.get("apiGroup")
     found = [] if group is None else invalid_each(f"{path}.apiGroup", group, names.validate_dns1123_subdomain(group))
@@ -234,7 +232,7 @@ def validate_typed_reference(reference: Mapping[str, Any], path: str) -> list[Fi
     return found
 
 
-def validate_backend(backend: Mapping[str, Any], path: str) -> list[FieldError]:
+def validate_backend(backend: ObjView, path: str) -> list[FieldError]:
     """Check that a backend is either a Service or a resource, and its name and port."""
     service = backend.get("service")
     resource = backend.get("resource")

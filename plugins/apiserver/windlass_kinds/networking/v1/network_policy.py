@@ -1,8 +1,6 @@
 """NetworkPolicies."""
 
 import ipaddress
-from collections.abc import Mapping
-from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.checks import port_or_name
@@ -11,7 +9,7 @@ from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, Objec
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.meta.validation import validate_label_selector
@@ -140,7 +138,7 @@ class NetworkPolicyStrategy(Strategy):
         return address_warnings(obj, *(f"{block}.{field}" for block in blocks for field in ("cidr", "except")))
 
 
-def _validate_size(spec: Mapping[str, Any]) -> list[FieldError]:
+def _validate_size(spec: ObjView) -> list[FieldError]:
     """Limit what the manager and the nodes multiply, mostly by the cluster's pods. Kubernetes has no such limit."""
     rules = [*(spec.get("ingress") or ()), *(spec.get("egress") or ())]
     peers = [peer for rule in rules for peer in rule.get("from") or rule.get("to") or ()]
@@ -155,7 +153,7 @@ def _validate_size(spec: Mapping[str, Any]) -> list[FieldError]:
     return []
 
 
-def _validate_port(port: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_port(port: ObjView, path: str) -> list[FieldError]:
     first = port.get("port")
     last = port.get("endPort")
     if first == "":
@@ -171,7 +169,7 @@ def _validate_port(port: Mapping[str, Any], path: str) -> list[FieldError]:
     return invalid_each(f"{path}.endPort", last, names.validate_port_number(last))
 
 
-def _validate_peer(peer: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_peer(peer: ObjView, path: str) -> list[FieldError]:
     block = peer.get("ipBlock")
     selectors = [key for key in ("podSelector", "namespaceSelector") if peer.get(key) is not None]
     if block is None and not selectors:
@@ -183,7 +181,7 @@ def _validate_peer(peer: Mapping[str, Any], path: str) -> list[FieldError]:
     return [error for key in selectors for error in validate_label_selector(peer[key], f"{path}.{key}")]
 
 
-def _validate_block(block: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_block(block: ObjView, path: str) -> list[FieldError]:
     cidr = block.get("cidr") or ""
     if not cidr:
         return [required(f"{path}.cidr")]

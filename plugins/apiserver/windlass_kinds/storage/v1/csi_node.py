@@ -1,14 +1,13 @@
 """CSINodes."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, immutable, invalid, invalid_each, required
 from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSINODES
@@ -47,7 +46,7 @@ class CSINode(ApiObject):
     spec = Nested("CSI drivers of the node.", CSINodeSpec, required=True)
 
 
-def _drivers(obj: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
+def _drivers(obj: ObjView) -> Sequence[ObjView]:
     return (obj.get("spec") or {}).get("drivers") or ()
 
 
@@ -90,7 +89,7 @@ class CSINodeStrategy(Strategy):
         ]
 
 
-def _without_limit(driver: Mapping[str, Any]) -> Obj:
+def _without_limit(driver: ObjView) -> Obj:
     return {field: value for field, value in driver.items() if field != "allocatable"}
 
 

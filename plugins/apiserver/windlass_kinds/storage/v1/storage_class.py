@@ -1,7 +1,6 @@
 """StorageClasses."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import (
@@ -17,7 +16,7 @@ from windlass.apimachinery.field_errors import (
 from windlass.apimachinery.schema import Bool, ListOf, MapOf, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import STORAGECLASSES
@@ -110,7 +109,7 @@ def validate_parameters(parameters: Mapping[str, str]) -> list[FieldError]:
     return [*found, too_long("parameters", MAX_PARAMETER_BYTES)] if size > MAX_PARAMETER_BYTES else found
 
 
-def _validate_topologies(terms: Sequence[Mapping[str, Any]]) -> list[FieldError]:
+def _validate_topologies(terms: Sequence[ObjView]) -> list[FieldError]:
     found = []
     seen: list[dict[str, set[str]]] = [{}]  # an empty term is rejected too
     for place, term in enumerate(terms):

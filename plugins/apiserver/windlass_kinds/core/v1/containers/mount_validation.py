@@ -1,18 +1,16 @@
 """Checks of what containers mount: volumes and block devices."""
 
 from collections.abc import Mapping
-from typing import Any
 
 from windlass.apimachinery.checks import no_backsteps
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, not_found, required
+from windlass.apimachinery.types import ObjView
 from windlass.errors import FieldError
 
 BLOCK_SOURCES = ("persistentVolumeClaim", "ephemeral")
 
 
-def validate_mounts(
-    container: Mapping[str, Any], volumes: Mapping[str, Mapping[str, Any]], path: str
-) -> list[FieldError]:
+def validate_mounts(container: ObjView, volumes: Mapping[str, ObjView], path: str) -> list[FieldError]:
     """Check `volumeMounts` and `volumeDevices` of a container; `volumes` are the pod's, by name."""
     found = []
     privileged = bool((container.get("securityContext") or {}).get("privileged"))
@@ -33,9 +31,7 @@ def validate_mounts(
     return found
 
 
-def _validate_mount(
-    mount: Mapping[str, Any], volumes: Mapping[str, Any], path: str, *, privileged: bool
-) -> list[FieldError]:
+def _validate_mount(mount: ObjView, volumes: ObjView, path: str, *, privileged: bool) -> list[FieldError]:
     name = mount.get("name") or ""
     found = [] if name else [required(f"{path}.name")]
     if name and name not in volumes:
@@ -59,7 +55,7 @@ def _validate_mount(
     return found
 
 
-def _validate_device(device: Mapping[str, Any], volumes: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_device(device: ObjView, volumes: ObjView, path: str) -> list[FieldError]:
     found = []
     name = device.get("name") or ""
     device_path = device.get("devicePath") or ""
@@ -80,9 +76,7 @@ def _validate_device(device: Mapping[str, Any], volumes: Mapping[str, Any], path
     return [*found, *no_backsteps(device_path, f"{path}.devicePath")]
 
 
-def _validate_device_clashes(
-    device: Mapping[str, Any], paths: set[str], mounted: set[str], path: str
-) -> list[FieldError]:
+def _validate_device_clashes(device: ObjView, paths: set[str], mounted: set[str], path: str) -> list[FieldError]:
     found = []
     name = device.get("name") or ""
     device_path = device.get("devicePath") or ""

@@ -1,6 +1,5 @@
 """Checks of resource names and amounts."""
 
-from collections.abc import Mapping
 from typing import Any
 
 from windlass.apimachinery import checks, names
@@ -15,6 +14,7 @@ from windlass.apimachinery.field_errors import (
 )
 from windlass.apimachinery.names import is_extended
 from windlass.apimachinery.quantity import parse_quantity
+from windlass.apimachinery.types import ObjView
 from windlass.errors import FieldError
 
 CONTAINER_RESOURCES = frozenset({"cpu", "memory", "ephemeral-storage"})
@@ -44,9 +44,7 @@ def validate_quantity(name: str, value: Any, path: str) -> list[FieldError]:
     return []
 
 
-def validate_resource_requirements(
-    resources: Mapping[str, Any] | None, claims: frozenset[str], path: str
-) -> list[FieldError]:
+def validate_resource_requirements(resources: ObjView | None, claims: frozenset[str], path: str) -> list[FieldError]:
     """Check requests and limits of a container; `claims` are the names of the pod's resourceClaims."""
     resources = resources or {}
     limits = resources.get("limits") or {}
@@ -78,7 +76,7 @@ def _validate_against_limit(name: str, request: Any, limit: Any, path: str) -> l
     return []
 
 
-def _validate_claims(listed: list[Mapping[str, Any]], known: frozenset[str], path: str) -> list[FieldError]:
+def _validate_claims(listed: list[ObjView], known: frozenset[str], path: str) -> list[FieldError]:
     """Check that each claim of the pod is used as a whole, or by distinct requests."""
     found: list[FieldError] = []
     seen: dict[str, set[str]] = {}
@@ -98,7 +96,7 @@ def _validate_claims(listed: list[Mapping[str, Any]], known: frozenset[str], pat
     return found
 
 
-def validate_resize_policy(policies: list[Mapping[str, Any]], restart_policy: str, path: str) -> list[FieldError]:
+def validate_resize_policy(policies: list[ObjView], restart_policy: str, path: str) -> list[FieldError]:
     """Check a container's `resizePolicy`; `restart_policy` is the pod's."""
     if not policies:
         return []

@@ -1,11 +1,10 @@
 """Checks of what a pod's status reports about its devices."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, not_supported, required
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.pods.quantities import container_amounts
 
@@ -13,7 +12,7 @@ HEALTH = ("Healthy", "Unhealthy", "Unknown")
 MAX_MESSAGE_BYTES = 1024
 
 
-def validate_device_health(status: Obj, spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+def validate_device_health(status: Obj, spec: ObjView, path: str) -> Iterator[FieldError]:
     """Check `allocatedResourcesStatus` in the status of a container; `path` is that status's."""
     path = f"{path}.allocatedResourcesStatus"
     if ".ephemeralContainerStatuses[" in path:
@@ -31,7 +30,7 @@ def validate_device_health(status: Obj, spec: Mapping[str, Any], path: str) -> I
             yield from _validate_device(device, f"{place}.resources[{number}]")
 
 
-def validate_extended_claim(claim: Obj, spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+def validate_extended_claim(claim: Obj, spec: ObjView, path: str) -> Iterator[FieldError]:
     """Check `extendedResourceClaimStatus`."""
     yield from checks.dns_subdomain(claim.get("resourceClaimName"), f"{path}.resourceClaimName")
     path = f"{path}.requestMappings"
@@ -51,7 +50,7 @@ def validate_extended_claim(claim: Obj, spec: Mapping[str, Any], path: str) -> I
             yield invalid(f"{place}.resourceName", mapping["resourceName"], "must be one of the container's requests")
 
 
-def _containers(spec: Mapping[str, Any]) -> dict[str, Obj]:
+def _containers(spec: ObjView) -> dict[str, Obj]:
     return {
         container["name"]: container
         for group in ("initContainers", "containers")

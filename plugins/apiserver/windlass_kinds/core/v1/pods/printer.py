@@ -1,13 +1,13 @@
 """The `kubectl get` columns of a pod: readiness, status and restarts, derived from its containers."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Any, NamedTuple
 
 from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import age, since
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass_kinds.core.v1.volumes.unsent_writes import WRITES_SET_ASIDE, awaited_uploads
 
 NONE = "<none>"
@@ -30,7 +30,7 @@ class _Count:
     restarts = 0
     last = ""
 
-    def add(self, status: Mapping[str, Any]) -> None:
+    def add(self, status: ObjView) -> None:
         self.restarts += status.get("restartCount") or 0
         ended = ((status.get("lastState") or {}).get("terminated") or {}).get("finishedAt") or ""
         self.last = max(self.last, ended)
@@ -58,9 +58,7 @@ def summarize(pod: Obj) -> PodSummary:
     return PodSummary(ready, total, _with_deletion(pod, status, reason), count.restarts, count.last)
 
 
-def _sum_init(
-    spec: Mapping[str, Any], status: Mapping[str, Any], sidecars: set[Any]
-) -> tuple[str, int, _Count, _Count]:
+def _sum_init(spec: ObjView, status: ObjView, sidecars: set[Any]) -> tuple[str, int, _Count, _Count]:
     """Summarize the init containers.
 
     Return why an init container blocks the pod (or ''), the ready sidecars, and the restarts of all and of sidecars.
@@ -84,7 +82,7 @@ def _sum_init(
     return "", ready, everyone, sidecar_count
 
 
-def _init_reason(state: Mapping[str, Any], progress: str) -> str:
+def _init_reason(state: ObjView, progress: str) -> str:
     terminated = state.get("terminated")
     waiting = state.get("waiting") or {}
     if terminated is not None:
@@ -94,7 +92,7 @@ def _init_reason(state: Mapping[str, Any], progress: str) -> str:
     return progress
 
 
-def _terminated_reason(terminated: Mapping[str, Any]) -> str:
+def _terminated_reason(terminated: ObjView) -> str:
     if terminated.get("reason"):
         return str(terminated["reason"])
     if terminated.get("signal"):
@@ -102,7 +100,7 @@ def _terminated_reason(terminated: Mapping[str, Any]) -> str:
     return f"ExitCode:{terminated.get('exitCode') or 0}"
 
 
-def _sum_main(status: Mapping[str, Any], reason: str, ready: int, count: _Count) -> tuple[str, int]:
+def _sum_main(status: ObjView, reason: str, ready: int, count: _Count) -> tuple[str, int]:
     running = False
     failure = ""
     # From the last to the first: the first container's reason is the one that is shown.
@@ -127,14 +125,14 @@ def _sum_main(status: Mapping[str, Any], reason: str, ready: int, count: _Count)
     return failure or ("NotReady" if running else reason), ready
 
 
-def _unless_unsent(pod: Obj, status: Mapping[str, Any]) -> str:
+def _unless_unsent(pod: Obj, status: ObjView) -> str:
     """Return the status of a pod whose containers have exited with 0. It is not complete without its files."""
     if status.get("reason") == WRITES_SET_ASIDE:
         return WRITES_SET_ASIDE
     return "WaitingForUpload" if awaited_uploads(pod) else "Completed"
 
 
-def _with_deletion(pod: Obj, status: Mapping[str, Any], reason: str) -> str:
+def _with_deletion(pod: Obj, status: ObjView, reason: str) -> str:
     if not (pod.get("metadata") or {}).get("deletionTimestamp"):
         return reason
     if status.get("reason") == "NodeLost":
@@ -142,8 +140,8 @@ def _with_deletion(pod: Obj, status: Mapping[str, Any], reason: str) -> str:
     return reason if status.get("phase") in TERMINAL_PHASES else "Terminating"
 
 
-def _condition(status: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
-    conditions: Sequence[Mapping[str, Any]] = status.get("conditions") or ()
+def _condition(status: ObjView, kind: str) -> ObjView:
+    conditions: Sequence[ObjView] = status.get("conditions") or ()
     for condition in conditions:
         if condition.get("type") == kind:
             return condition

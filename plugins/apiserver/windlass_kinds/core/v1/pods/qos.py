@@ -1,16 +1,15 @@
 """Compute a pod's quality of service class."""
 
-from collections.abc import Mapping
 from decimal import Decimal
-from typing import Any
 
 from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import parse_quantity
+from windlass.apimachinery.types import ObjView
 
 QOS_RESOURCES = ("cpu", "memory")
 
 
-def qos_class(spec: Mapping[str, Any]) -> str:
+def qos_class(spec: ObjView) -> str:
     """Return `Guaranteed`, `Burstable` or `BestEffort`, by the cpu and memory of the pod, or else of all containers."""
     is_shared = spec.get("resources") is not None
     containers = [spec] if is_shared else [*(spec.get("containers") or []), *(spec.get("initContainers") or [])]
@@ -18,7 +17,7 @@ def qos_class(spec: Mapping[str, Any]) -> str:
 
 
 @memoize_by_value
-def _class_of(requirements: list[Mapping[str, Any]]) -> str:
+def _class_of(requirements: list[ObjView]) -> str:
     requests = [_amounts(resources, "requests") for resources in requirements]
     limits = [_amounts(resources, "limits") for resources in requirements]
     if not any(amount for amounts in (*requests, *limits) for amount in amounts.values()):
@@ -31,11 +30,11 @@ def _class_of(requirements: list[Mapping[str, Any]]) -> str:
     return "Guaranteed" if guaranteed else "Burstable"
 
 
-def pod_qos_class(pod: Mapping[str, Any]) -> str:
+def pod_qos_class(pod: ObjView) -> str:
     """Return the class that a pod was given at its creation. It never changes, even if the rules do."""
     return (pod.get("status") or {}).get("qosClass") or qos_class(pod["spec"])
 
 
-def _amounts(resources: Mapping[str, Any], field: str) -> dict[str, Decimal]:
+def _amounts(resources: ObjView, field: str) -> dict[str, Decimal]:
     listed = resources.get(field) or {}
     return {name: parse_quantity(listed[name]) for name in QOS_RESOURCES if listed.get(name) is not None}

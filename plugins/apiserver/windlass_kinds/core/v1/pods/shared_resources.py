@@ -1,11 +1,10 @@
 """Defaults and checks of `spec.resources`: the requests and limits that a pod's containers share."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from windlass.apimachinery.field_errors import forbidden, invalid, not_supported
 from windlass.apimachinery.quantity import compare
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.resource_validation import HUGE_PAGES, validate_resource_requirements
 from windlass_kinds.core.v1.pods.quantities import Amounts, container_amounts, containers_total
@@ -26,7 +25,7 @@ def default_shared_resources(spec: Obj) -> None:
         resources.update(limits=limits, requests=limits | summed | requests)
 
 
-def validate_shared_resources(spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+def validate_shared_resources(spec: ObjView, path: str) -> Iterator[FieldError]:
     """Check the pod's own resources, and that its containers fit into them. `path` is the spec's."""
     resources = spec.get("resources")
     place = f"{path}.resources"
@@ -43,7 +42,7 @@ def validate_shared_resources(spec: Mapping[str, Any], path: str) -> Iterator[Fi
     yield from _validate_fit(spec, path)
 
 
-def _validate_fit(spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+def _validate_fit(spec: ObjView, path: str) -> Iterator[FieldError]:
     """Containers may have more limits than the pod in total, but no single one may.
 
     Huge pages are not overcommitted.

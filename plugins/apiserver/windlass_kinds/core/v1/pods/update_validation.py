@@ -1,10 +1,11 @@
 """The fields of an existing pod's spec that may change."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from windlass.apimachinery.field_errors import forbidden, invalid, required
 from windlass.apimachinery.meta import deep_copy_json
+from windlass.apimachinery.types import ObjView
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.placement.validation import REQUIRED
 
@@ -16,7 +17,7 @@ FORBIDDEN_UPDATE = (
 GATED = "schedulingGates"
 
 
-def validate_pod_spec_update(new: Mapping[str, Any], old: Mapping[str, Any], path: str) -> list[FieldError]:
+def validate_pod_spec_update(new: ObjView, old: ObjView, path: str) -> list[FieldError]:
     """Check an update of a pod's spec. Both specs are decoded and defaulted; `path` is the spec's."""
     for field in ("containers", "initContainers"):
         if len(new.get(field) or []) != len(old.get(field) or []):
@@ -32,7 +33,7 @@ def validate_pod_spec_update(new: Mapping[str, Any], old: Mapping[str, Any], pat
     return found
 
 
-def _validate_images(new: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_images(new: ObjView, path: str) -> list[FieldError]:
     return [
         required(f"{path}.{field}[{index}].image")
         for field in ("containers", "initContainers")
@@ -52,20 +53,18 @@ def _validate_deadline(new: int | None, old: int | None, path: str) -> list[Fiel
     return []
 
 
-def _validate_tolerations(
-    new: Sequence[Mapping[str, Any]], old: Sequence[Mapping[str, Any]], path: str
-) -> list[FieldError]:
+def _validate_tolerations(new: Sequence[ObjView], old: Sequence[ObjView], path: str) -> list[FieldError]:
     kept = [_without_seconds(toleration) for toleration in new]
     if all(_without_seconds(toleration) in kept for toleration in old):
         return []
     return [forbidden(path, "existing toleration can not be modified except its tolerationSeconds")]
 
 
-def _without_seconds(toleration: Mapping[str, Any]) -> dict[str, Any]:
+def _without_seconds(toleration: ObjView) -> dict[str, Any]:
     return {key: value for key, value in toleration.items() if key != "tolerationSeconds"}
 
 
-def _validate_gates(new: Mapping[str, Any], old: Mapping[str, Any], path: str) -> list[FieldError]:
+def _validate_gates(new: ObjView, old: ObjView, path: str) -> list[FieldError]:
     before = {gate.get("name") for gate in old.get(GATED) or []}
     return [
         forbidden(
@@ -76,7 +75,7 @@ def _validate_gates(new: Mapping[str, Any], old: Mapping[str, Any], path: str) -
     ]
 
 
-def _without_changeable(spec: Mapping[str, Any], old: Mapping[str, Any]) -> dict[str, Any]:
+def _without_changeable(spec: ObjView, old: ObjView) -> dict[str, Any]:
     """Return a copy of `spec` in which the mutable fields have their values from `old`."""
     copy: dict[str, Any] = deep_copy_json(dict(spec))
     for field in ("activeDeadlineSeconds", "tolerations", GATED):
@@ -93,7 +92,7 @@ def _without_changeable(spec: Mapping[str, Any], old: Mapping[str, Any]) -> dict
     return copy
 
 
-def _node_affinity_narrowed(spec: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
+def _node_affinity_narrowed(spec: ObjView, old: ObjView) -> bool:
     """Return whether the required node affinity was empty, or has only gained requirements at the ends of its terms."""
     after, before = (
         (((pod_spec.get("affinity") or {}).get("nodeAffinity") or {}).get(REQUIRED) or {}).get("nodeSelectorTerms")
@@ -110,7 +109,7 @@ def _node_affinity_narrowed(spec: Mapping[str, Any], old: Mapping[str, Any]) -> 
     )
 
 
-def _node_selector_grew(spec: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
+def _node_selector_grew(spec: ObjView, old: ObjView) -> bool:
     before = old.get("nodeSelector") or {}
     after = spec.get("nodeSelector") or {}
     return before.items() <= after.items()

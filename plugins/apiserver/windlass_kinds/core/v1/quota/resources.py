@@ -1,12 +1,10 @@
 """The resource names that quotas and limit ranges accept. Pure."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import invalid, invalid_each
 from windlass.apimachinery.names import is_extended
 from windlass.apimachinery.quantity import parse_quantity
+from windlass.apimachinery.types import ObjView
 from windlass.errors import FieldError
 
 COMPUTE = frozenset({"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"})
@@ -53,7 +51,7 @@ def validate_quota_name(name: str, path: str) -> list[FieldError]:
     return invalid_each(path, name, problems)
 
 
-def validate_amounts(amounts: Mapping[str, Any] | None, path: str) -> list[FieldError]:
+def validate_amounts(amounts: ObjView | None, path: str) -> list[FieldError]:
     """Check the names and amounts of a map of limits."""
     found = []
     for name, value in (amounts or {}).items():

@@ -1,10 +1,9 @@
 """Endpoints: the older, single-object form of EndpointSlices."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime
 from ipaddress import ip_address as ip_address_of
 from ipaddress import ip_network
-from typing import Any
 
 from windlass.apimachinery.checks import dns_label, dns_subdomain, port
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
@@ -12,7 +11,7 @@ from windlass.apimachinery.names import validate_ip_address, validate_qualified_
 from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
@@ -54,7 +53,7 @@ def _special_range_problem(value: str) -> str:
     return ""
 
 
-def validate_app_protocols(ports: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:
+def validate_app_protocols(ports: Sequence[ObjView], path: str) -> list[FieldError]:
     """Check the `appProtocol` of each port."""
     errors: list[FieldError] = []
     for index, entry in enumerate(ports):
@@ -100,7 +99,7 @@ class Endpoints(ApiObject):
     subsets = ListOf("The addresses, grouped by their ports.", EndpointSubset)
 
 
-def _cell(obj: Mapping[str, Any], _now: datetime) -> str:
+def _cell(obj: ObjView, _now: datetime) -> str:
     pairs = [
         _host_port(str(address.get("ip")), number.get("port")) if number else str(address.get("ip"))
         for subset in obj.get("subsets") or ()

@@ -1,11 +1,8 @@
 """Updates of Services: keep the allocated values, and drop the fields that the new type or policy does not use."""
 
-from collections.abc import Mapping
-from typing import Any
+from windlass.apimachinery.types import Obj, ObjView
 
-from windlass.apimachinery.types import Obj
-
-Spec = Mapping[str, Any]
+Spec = ObjView
 NODE_PORT_TYPES = ("NodePort", "LoadBalancer")
 
 

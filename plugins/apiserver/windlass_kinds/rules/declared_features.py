@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.types import ObjView
 from windlass_kinds.core.v1.containers.restart_rules import can_restart_all
-from windlass_kinds.core.v1.pods.defaults import all_containers
 
 IMAGE_VOLUME = "ImageVolume"
 INIT_CONTAINER_RESIZE = "InPlacePodVerticalScalingInitContainers"
@@ -21,7 +20,7 @@ def required_for_scheduling(spec: ObjView) -> frozenset[str]:
     if can_restart_all(spec):
         required.add(RESTART_ALL_CONTAINERS)
     for volume in spec.get("volumes") or ():
-        if volume.get("image") and _is_mounted(volume, all_containers(spec)):
+        if volume.get("image") and _is_mounted(volume, spec):
             required.add(IMAGE_VOLUME)
     return frozenset(required)
 
@@ -51,6 +50,9 @@ def ignores_extended_claims(node: ObjView) -> bool:
     return bool(_AGENT_WITHOUT_FEATURES.search(version))
 
 
-def _is_mounted(volume: ObjView, containers: Iterable[ObjView]) -> bool:
-    mounts = (mount for container in containers for mount in container.get("volumeMounts") or ())
-    return any(mount.get("name") == volume.get("name") for mount in mounts)
+def _is_mounted(volume: ObjView, spec: ObjView) -> bool:
+    for field in ("initContainers", "containers", "ephemeralContainers"):
+        for container in spec.get(field) or ():
+            if any(mount.get("name") == volume.get("name") for mount in container.get("volumeMounts") or ()):
+                return True
+    return False

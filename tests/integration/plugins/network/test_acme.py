@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 
 from tests.support import ingresses as objects
 from tests.support.pebble import run_pebble
+from tests.support.threaded_servers import in_thread
 from tests.support.waiting import wait_until
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass.testing.ports import free_ports
@@ -141,13 +142,9 @@ def test_renewal_information():
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now, now + timedelta(days=90))
     builder = builder.add_extension(x509.AuthorityKeyIdentifier(b"key", None, None), critical=False)
     chain = builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM)
-    with HTTPServer(("127.0.0.1", 0), _Advising) as server:
-        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        try:
-            suggested, retry_after = Authority(f"http://127.0.0.1:{server.server_port}/with").renewal_information(chain)
-            missing, _ = Authority(f"http://127.0.0.1:{server.server_port}/without").renewal_information(chain)
-        finally:
-            server.shutdown()
+    with in_thread(HTTPServer(("127.0.0.1", 0), _Advising)) as server:
+        suggested, retry_after = Authority(f"http://127.0.0.1:{server.server_port}/with").renewal_information(chain)
+        missing, _ = Authority(f"http://127.0.0.1:{server.server_port}/without").renewal_information(chain)
     assert datetime.fromisoformat(WINDOW["start"]) <= suggested <= datetime.fromisoformat(WINDOW["end"])
     assert (retry_after, missing) == (timedelta(hours=2), None)
 

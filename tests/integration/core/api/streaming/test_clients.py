@@ -25,6 +25,7 @@ import pytest
 from kubernetes.stream import portforward, stream
 
 from tests.support.terminal import run_in_terminal
+from tests.support.threaded_servers import in_thread
 from tests.support.waiting import wait_until
 from windlass.testing.ports import free_port
 
@@ -252,11 +253,9 @@ def files(tmp_path):
     large = os.urandom(20_000_000)
     (tmp_path / "large").write_bytes(large)
     server = ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=str(tmp_path)))
-    threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True).start()
     server.port, server.large = server.server_address[1], large
-    yield server
-    server.shutdown()
-    server.server_close()
+    with in_thread(server):
+        yield server
 
 
 class TestPythonClient:

@@ -1,4 +1,4 @@
-"""Lets a package import its public names on first use (PEP 562)."""
+"""Imports on first use: a package's public names (PEP 562), and what a plugin registers."""
 
 from collections.abc import Callable, Mapping
 from importlib import import_module
@@ -22,3 +22,14 @@ def module_hooks(
         return namespace[name]
 
     return import_name, lambda: list(namespace.keys() | sources.keys())
+
+
+def builder(target: str, *, takes_context: bool = True) -> Callable[[Any], Any]:
+    """Return a registration's `build`, which imports and calls `module:name`. Only the process that builds it pays."""
+    module, _, name = target.partition(":")
+
+    def build(context: Any) -> Any:
+        create = getattr(import_module(module), name)
+        return create(context) if takes_context else create()
+
+    return build

@@ -6,7 +6,8 @@ from pkgutil import resolve_name
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, DriverContext, DriverRegistration, NodeContext, ObjView, hookimpl
+from windlass import CommandRegistration, DriverRegistration, NodeContext, ObjView, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
@@ -56,24 +57,19 @@ def register_commands() -> Sequence[CommandRegistration]:
     return COMMANDS
 
 
-def _builder(target: str) -> Callable[[DriverContext], Any]:
-    """Return what imports and creates a driver without arguments, named as `module:class` in this package."""
-    return lambda _context: resolve_name(f"windlass_backups.{target}")()
-
-
 @hookimpl(tryfirst=True)
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the nodes' access to their tasks, ahead of the node authorizer."""
-    build = _builder("node.access:TaskAuthorizer")
+    build = builder("windlass_backups.node.access:TaskAuthorizer", takes_context=False)
     return [DriverRegistration("volume-tasks", build, "lets a node run its own backups and restores")]
 
 
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register the limits of nodes and tenants, and the lock of a claim that is being moved."""
-    restriction = _builder("node.access:TaskRestriction")
-    of_backups = _builder("admission:BackupAdmission")
-    of_moves = _builder("moves.admission:MoveAdmission")
+    restriction = builder("windlass_backups.node.access:TaskRestriction", takes_context=False)
+    of_backups = builder("windlass_backups.admission:BackupAdmission", takes_context=False)
+    of_moves = builder("windlass_backups.moves.admission:MoveAdmission", takes_context=False)
     return [
         DriverRegistration("VolumeTaskRestriction", restriction, "limits a node to reporting its tasks"),
         DriverRegistration("VolumeBackupAdmission", of_backups, "limits what tenants back up"),

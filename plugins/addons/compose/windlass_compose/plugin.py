@@ -7,17 +7,10 @@ from types import MappingProxyType
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import (
-    CommandRegistration,
-    DriverRegistration,
-    HttpContext,
-    NodeContext,
-    Obj,
-    SchedulerPluginRegistration,
-    hookimpl,
-)
+from windlass import CommandRegistration, DriverRegistration, HttpContext, Obj, SchedulerPluginRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.formats import Conversion, FormatRequest
-from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
+from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
 from windlass_compose.command_table import COMMANDS
@@ -83,68 +76,28 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
     """Return the controllers for `depends_on`, redeployments, holds on Docker's volumes and kept files."""
-
-    def build_gates(context: ControllerContext) -> Controller:
-        from windlass_compose.rollouts.gates import GateController  # noqa: PLC0415 - only the manager needs it
-
-        return GateController(context)
-
-    def build_readiness(context: ControllerContext) -> Controller:
-        from windlass_compose.rollouts.readiness import ReadinessController  # noqa: PLC0415
-
-        return ReadinessController(context)
-
-    def build_undo(context: ControllerContext) -> Controller:
-        from windlass_compose.rollouts.undo import UndoController  # noqa: PLC0415
-
-        return UndoController(context)
-
-    def build_holds(context: ControllerContext) -> Controller:
-        from windlass_compose.guard.controller import DockerHoldController  # noqa: PLC0415
-
-        return DockerHoldController(context)
-
-    def build_stop_order(context: ControllerContext) -> Controller:
-        from windlass_compose.rollouts.stop_order import StopOrderController  # noqa: PLC0415
-
-        return StopOrderController(context)
-
-    def build_files(context: ControllerContext) -> Controller:
-        from windlass_compose.kept_files.controller import KeptFilesController  # noqa: PLC0415
-
-        return KeptFilesController(context)
-
-    return [
-        ControllerRegistration("windlass-compose-undo", build_undo),
-        ControllerRegistration("windlass-compose-gates", build_gates),
-        ControllerRegistration("windlass-compose-readiness", build_readiness),
-        ControllerRegistration("windlass-compose-docker-holds", build_holds),
-        ControllerRegistration("windlass-compose-files", build_files),
-        ControllerRegistration("windlass-compose-stop-order", build_stop_order),
-    ]
+    targets = {
+        "windlass-compose-undo": "windlass_compose.rollouts.undo:UndoController",
+        "windlass-compose-gates": "windlass_compose.rollouts.gates:GateController",
+        "windlass-compose-readiness": "windlass_compose.rollouts.readiness:ReadinessController",
+        "windlass-compose-docker-holds": "windlass_compose.guard.controller:DockerHoldController",
+        "windlass-compose-files": "windlass_compose.kept_files.controller:KeptFilesController",
+        "windlass-compose-stop-order": "windlass_compose.rollouts.stop_order:StopOrderController",
+    }
+    return [ControllerRegistration(name, builder(target)) for name, target in targets.items()]
 
 
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
     """Register the return of a service to the node with its files. Its weight outdoes all other scores."""
-
-    def build(_options: Mapping[str, Any]) -> object:
-        from windlass_compose.kept_files.scheduling import KeptFilesPlacement  # noqa: PLC0415 - it loads NumPy
-
-        return KeptFilesPlacement()
-
+    build = builder("windlass_compose.kept_files.scheduling:KeptFilesPlacement", takes_context=False)  # it loads NumPy
     return [SchedulerPluginRegistration("ComposeFiles", build, weight=100.0)]
 
 
 @hookimpl
 def register_node_workers() -> Sequence[DriverRegistration]:
     """Register the guard of the services' data."""
-
-    def build(context: NodeContext) -> object:
-        from windlass_compose.guard.worker import GuardWorker  # noqa: PLC0415 - only an agent needs it
-
-        return GuardWorker(context)
-
+    build = builder("windlass_compose.guard.worker:GuardWorker")
     return [DriverRegistration("compose-guard", build, "holds Docker volumes, and finds second writers")]
 
 

@@ -9,23 +9,18 @@ nodes' firewalls come from the server's cache, so that a user who may not read N
 Other plugins add checks and wording with the names below; see docs/extend/api_server.md.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from windlass.lazy_names import module_hooks
 
 if TYPE_CHECKING:
     from windlass_diagnosis.hooks import Check, Wording
     from windlass_diagnosis.problem import Problem
 
 __all__ = ["Check", "Problem", "Wording"]
-_MODULES = {"Check": "hooks", "Problem": "problem", "Wording": "hooks"}
-
-
-def _import(name: str) -> Any:
-    """Import a name on first use, because every command imports this package for `command_table`."""
-    if name not in _MODULES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+# Imported on first use, because every command imports this package for `command_table`.
+_MODULES = {"hooks": "Check Wording", "problem": "Problem"}
 
 
 if not TYPE_CHECKING:  # mypy would accept any name
-    __getattr__ = _import
+    __getattr__, __dir__ = module_hooks(globals(), _MODULES)

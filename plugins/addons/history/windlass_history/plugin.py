@@ -7,6 +7,7 @@ from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_history.command_table import COMMANDS
@@ -14,10 +15,8 @@ from windlass_history.command_table import COMMANDS
 windlass_hookspec_versions = (1,)
 
 
-def _in_server(name: str, builder: str, description: str) -> list[ServerRegistration[Any]]:
-    def build(server: Any) -> Any:
-        return resolve_name(f"windlass_history.server.activation:{builder}")(server)
-
+def _in_server(name: str, function: str, description: str) -> list[ServerRegistration[Any]]:
+    build = builder(f"windlass_history.server.activation:{function}")
     return [ServerRegistration(name, build, description, requires=("kinds/Pod",))]
 
 

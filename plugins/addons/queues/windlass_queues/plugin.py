@@ -9,7 +9,8 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import Any
 
-from windlass import CommandRegistration, DriverContext, DriverRegistration, SchedulerPluginRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, SchedulerPluginRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.apiserver import ServerContext, ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_queues.command_table import COMMANDS, PATH
@@ -26,22 +27,14 @@ def register_kinds() -> Sequence[Any]:
     return [KIND]
 
 
-def _build_admission(_context: DriverContext) -> Any:
-    from windlass_queues.admission import QueueAdmission  # noqa: PLC0415
-
-    return QueueAdmission()
-
-
-def _build_member_admission(_context: DriverContext) -> Any:
-    return resolve_name("windlass_queues.member_admission:MemberAdmission")()
-
-
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register the checks of queued Jobs and pods, and of members' work."""
+    of_queues = builder("windlass_queues.admission:QueueAdmission", takes_context=False)
+    of_members = builder("windlass_queues.member_admission:MemberAdmission", takes_context=False)
     return [
-        DriverRegistration("QueueAdmission", _build_admission, "limits work to the Queues of its namespace"),
-        DriverRegistration("WindlassMembers", _build_member_admission, "keeps members from bypassing guarantees"),
+        DriverRegistration("QueueAdmission", of_queues, "limits work to the Queues of its namespace"),
+        DriverRegistration("WindlassMembers", of_members, "keeps members from bypassing guarantees"),
     ]
 
 

@@ -1,26 +1,21 @@
 """The plugin `windlass-devices-claims`: the controllers of ResourceClaims, and the permissions for their status."""
 
 from collections.abc import Sequence
-from typing import Any
 
-from windlass import DriverContext, DriverRegistration, hookimpl
+from windlass import DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.interfaces.controller import ControllerRegistration
 
 windlass_hookspec_versions = (1,)
 windlass_requires = ("windlass-kinds-resource",)
 
 
-def _build_authorization(_context: DriverContext) -> Any:
-    from windlass_devices.claims.authorization import StatusAuthorization  # noqa: PLC0415 - only for the API server
-
-    return StatusAuthorization()
-
-
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register the check of the permissions."""
+    build = builder("windlass_devices.claims.authorization:StatusAuthorization", takes_context=False)
     description = "separates the scheduler's and the drivers' access to a ResourceClaim's status"
-    return [DriverRegistration("WindlassClaimStatusAuthorization", _build_authorization, description)]
+    return [DriverRegistration("WindlassClaimStatusAuthorization", build, description)]
 
 
 @hookimpl

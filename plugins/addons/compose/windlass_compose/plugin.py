@@ -12,9 +12,10 @@ from windlass.lazy_names import builder
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
+from windlass.plugin.open_routes import OpenRoute
 from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
 from windlass_compose.command_table import COMMANDS
-from windlass_compose.dashboard.route import PATH, ProjectsAuthorizer, ProjectsRoute
+from windlass_compose.dashboard.route import PATH, ProjectsRoute
 from windlass_compose.format_options import OPTIONS
 from windlass_compose.markers import PROJECT_LABEL
 
@@ -143,7 +144,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to call the route. It runs last, so only for requests that would be denied."""
     description = "lets users list their Compose projects"
-    return [DriverRegistration("windlass-compose", lambda _context: ProjectsAuthorizer(), description)]
+    return [DriverRegistration("windlass-compose", lambda _context: OpenRoute(PATH), description)]
 
 
 @hookimpl

@@ -4,9 +4,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from windlass import CommandRegistration, DriverRegistration, HttpContext, hookimpl
+from windlass.plugin.open_routes import OpenRoute
 from windlass_dashboard import hooks
 from windlass_dashboard.command_table import COMMANDS
-from windlass_dashboard.site import SITE_PATH, SiteArchive, SiteAuthorizer, read_pages
+from windlass_dashboard.site import SITE_PATH, SiteArchive, read_pages
 
 windlass_hookspec_versions = (1,)
 
@@ -43,7 +44,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 @hookimpl(trylast=True)
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to read that archive. It runs last, so only for requests that would be denied."""
-    return [DriverRegistration("dashboard", lambda _context: SiteAuthorizer(), "lets users load the web dashboard")]
+    return [DriverRegistration("dashboard", lambda _context: OpenRoute(SITE_PATH), "lets users load the web dashboard")]
 
 
 @hookimpl

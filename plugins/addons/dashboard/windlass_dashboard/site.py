@@ -12,10 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass import Decision, UserInfo
 from windlass.aio import contained
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, Attributes, ObjectReader, Rules
 from windlass_dashboard.pages import Page
 
 SITE_PATH = "/dashboard/v1/site.zip"
@@ -28,7 +26,7 @@ PagesHook = Callable[[], Sequence[Sequence[Page]]]
 
 
 class SiteArchive:
-    """The Falcon resource of the archive."""
+    """The Falcon resource of the archive, which contains no cluster data."""
 
     def __init__(self, pages_hook: PagesHook) -> None:
         self._pages_hook = pages_hook
@@ -39,20 +37,6 @@ class SiteArchive:
         async with self._building:  # one thread, however many users call
             resp.data = await asyncio.to_thread(build_archive, self._pages_hook)
         resp.content_type = "application/zip"
-
-
-class SiteAuthorizer:
-    """Lets every authenticated user read the archive, which contains no cluster data."""
-
-    def authorize(self, attributes: Attributes, _reader: ObjectReader) -> Decision:
-        """Allow that one request, and defer all others."""
-        is_site = attributes.path == SITE_PATH and attributes.verb == "get" and not attributes.resource
-        return Decision(True if is_site and _is_authenticated(attributes.user) else None)
-
-    def rules(self, user: UserInfo, _namespace: str, _reader: ObjectReader) -> Rules:
-        """Return the permission for `kubectl auth can-i --list`."""
-        rule = {"verbs": ["get"], "nonResourceURLs": [SITE_PATH]}
-        return Rules(non_resource=[rule] if _is_authenticated(user) else [])
 
 
 def build_archive(pages_hook: PagesHook) -> bytes:
@@ -110,7 +94,3 @@ def _read(directory: Path, prefix: str) -> Iterator[tuple[str, bytes]]:
     for path in sorted(directory.rglob("*")):
         if path.is_file():
             yield prefix + path.relative_to(directory).as_posix(), path.read_bytes()
-
-
-def _is_authenticated(user: UserInfo) -> bool:
-    return AUTHENTICATED_GROUP in user.groups

@@ -9,17 +9,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first request
-from windlass import (
-    Attributes,
-    CommandRegistration,
-    Decision,
-    DriverRegistration,
-    ObjectReader,
-    UserInfo,
-    hookimpl,
-)
+from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.plugin.apiserver import ServerContext, ServerRegistration
-from windlass.plugin.interfaces.authn import AUTHENTICATED_GROUP, Rules
+from windlass.plugin.open_routes import OpenRoute
 from windlass_diagnosis import hooks, scheduled_backups
 from windlass_diagnosis.command_table import COMMANDS, PATH
 
@@ -50,24 +42,6 @@ class DiagnosisRoute:
         scope["firewalls"] = self._firewalls
         resp.media = await self._diagnose(req.context.client, self._server.clock, self._relay, **scope)
         resp.cache_control = ["no-store"]
-
-
-class DiagnosisAuthorizer:
-    """Lets every authenticated user call the route. Each read that it makes is authorized separately."""
-
-    def authorize(self, attributes: Attributes, _reader: ObjectReader) -> Decision:
-        """Allow that one request, and defer all others."""
-        is_route = attributes.path == PATH and attributes.verb == "get" and not attributes.resource
-        return Decision(True if is_route and _is_authenticated(attributes.user) else None)
-
-    def rules(self, user: UserInfo, _namespace: str, _reader: ObjectReader) -> Rules:
-        """Return the permission for `kubectl auth can-i --list`."""
-        rule = {"verbs": ["get"], "nonResourceURLs": [PATH]}
-        return Rules(non_resource=[rule] if _is_authenticated(user) else [])
-
-
-def _is_authenticated(user: UserInfo) -> bool:
-    return AUTHENTICATED_GROUP in user.groups
 
 
 @hookimpl
@@ -105,7 +79,7 @@ def register_routes() -> Sequence[ServerRegistration[Any]]:
 @hookimpl(trylast=True)
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to call the route. It runs last, so only for requests that would be denied."""
-    return [DriverRegistration("diagnosis", lambda _context: DiagnosisAuthorizer(), "lets users request a diagnosis")]
+    return [DriverRegistration("diagnosis", lambda _context: OpenRoute(PATH), "lets users request a diagnosis")]
 
 
 @hookimpl

@@ -13,8 +13,9 @@ from windlass import UserInfo
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.authn import Attributes
 from windlass.plugin.loading.manager import PluginManager
+from windlass.plugin.open_routes import OpenRoute
 from windlass_dashboard import Page
-from windlass_dashboard.site import SITE_PATH, STATIC, SiteAuthorizer, build_archive
+from windlass_dashboard.site import SITE_PATH, STATIC, build_archive
 
 USER = UserInfo("jane", ("system:authenticated",))
 SCRIPTS = [path for path in sorted(STATIC.rglob("*.js")) if path.parent.name != "vendor"]
@@ -63,7 +64,7 @@ def test_a_hook_that_raises_leaves_the_built_in_pages(tmp_path):
     ],
 )
 def test_authenticated_users_may_read_the_archive_and_nothing_else(attributes, allowed):
-    assert SiteAuthorizer().authorize(attributes, None).allowed is allowed
+    assert OpenRoute(SITE_PATH).authorize(attributes, None).allowed is allowed
 
 
 def test_requests_that_rbac_allows_never_reach_the_authorizer():

@@ -121,9 +121,14 @@ def is_condition_true(conditions: Iterable[Mapping[str, Any]] | None, condition_
     return found is not None and found.get("status") == "True"
 
 
-def is_ready(obj: Mapping[str, Any]) -> bool:
-    """Return whether the Ready condition of a pod or node is `True`."""
-    return is_condition_true((obj.get("status") or {}).get("conditions"), "Ready")
+def has_condition(obj: Mapping[str, Any], condition_type: str) -> bool:
+    """Return whether a condition of the object's status is `True`."""
+    return is_condition_true((obj.get("status") or {}).get("conditions"), condition_type)
+
+
+def is_ready(obj: Mapping[str, Any] | None) -> bool:
+    """Return whether a pod or node exists, and its Ready condition is `True`."""
+    return obj is not None and has_condition(obj, "Ready")
 
 
 def is_terminal(pod: Mapping[str, Any]) -> bool:

@@ -12,7 +12,7 @@ from windlass.apimachinery.names import MIRROR_ANNOTATION
 from windlass.apis.resources import DAEMONSETS, PODS
 from windlass.client import Client
 from windlass.clock import Clock, SystemClock
-from windlass.objects import annotations_of, get_controller_of
+from windlass.objects import annotations_of, get_controller_of, is_terminal
 from windlass_kinds.objects.volumes import awaited_uploads
 
 RETRY_SECONDS = 5.0
@@ -44,7 +44,7 @@ async def sort_pods(pods: Sequence[Obj], client: Client) -> tuple[list[Obj], dic
 
 
 async def _guards_of(client: Client, pod: Obj) -> list[Guard]:
-    if pod["status"].get("phase") in ("Succeeded", "Failed"):
+    if is_terminal(pod):
         return []
     owner = get_controller_of(pod)
     if owner is not None and owner["kind"] == "DaemonSet":

@@ -3,10 +3,11 @@
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.apimachinery.meta import annotations_of, get_controller_of
+from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.selectors import format_label_selector
 from windlass.apis.resources import CONTROLLERREVISIONS, REPLICASETS
 from windlass.commands import Scope
+from windlass.objects import is_controlled_by
 
 NUMBER = "deployment.kubernetes.io/revision"
 CHANGE_CAUSE = "kubernetes.io/change-cause"
@@ -48,7 +49,7 @@ def revisions_of(scope: Scope, workload: Obj) -> dict[int, Revision]:
     revisions = [
         _of_replica_set(obj) if is_deployment else _of_controller_revision(obj)
         for obj in scope.items(REPLICASETS if is_deployment else CONTROLLERREVISIONS, selector)
-        if (get_controller_of(obj) or {}).get("uid") == workload["metadata"]["uid"]
+        if is_controlled_by(obj, workload["metadata"]["uid"])
     ]
     return {
         revision.number: revision

@@ -3,23 +3,13 @@
 import base64
 
 from windlass import Obj, ObjView
-from windlass.objects import find_condition, get_controller_of, is_condition_true, labels_of
+from windlass.objects import get_condition, get_controller_of, labels_of
 from windlass_backups.names import TEMPORARY
 
 
 def condition_of(obj: ObjView, condition_type: str) -> ObjView:
     """Return one of an object's conditions, or {} if it lacks that."""
-    return find_condition((obj.get("status") or {}).get("conditions"), condition_type) or {}
-
-
-def is_ready(obj: ObjView | None) -> bool:
-    """Return whether a pod or node exists and is Ready."""
-    return obj is not None and is_condition_true((obj.get("status") or {}).get("conditions"), "Ready")
-
-
-def has_ended(pod: ObjView) -> bool:
-    """Return whether a pod's containers have terminated for good."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+    return get_condition(obj, condition_type) or {}
 
 
 def lacks_storage(pod: ObjView) -> bool:

@@ -7,7 +7,15 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, PODS, SERVICES
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal, labels_of
+from windlass.objects import (
+    annotations_of,
+    get_controller_of,
+    has_condition,
+    is_being_deleted,
+    is_controlled_by,
+    is_terminal,
+    labels_of,
+)
 from windlass_compose.markers import (
     GATE_FAILED,
     HOST_ADDRESS,
@@ -19,7 +27,7 @@ from windlass_compose.markers import (
     services_of,
 )
 from windlass_compose.names import object_name
-from windlass_compose.rollouts.pods import has_condition, is_observed, number_of, state_of, statuses_of
+from windlass_compose.rollouts.pods import is_observed, number_of, state_of, statuses_of
 from windlass_compose.switches import EXIT_CODES, is_created, is_stopped, stopped_replicas
 from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
@@ -222,7 +230,7 @@ def _spec_of(pod: Obj, key: str) -> Obj:
 
 def _is_current(pod: Obj, workload: Obj) -> bool:
     if workload["kind"] == "Job":
-        return bool((get_controller_of(pod) or {}).get("uid") == workload["metadata"]["uid"])
+        return is_controlled_by(pod, workload["metadata"]["uid"])
     own = annotations_of(pod)
     wanted = annotations_of(workload["spec"]["template"])
     # The controller raises the restart limits of a pod that has run for a while.

@@ -7,7 +7,7 @@ from contextlib import suppress
 from windlass import ControllerContext, NotFoundError, Obj, ObjView
 from windlass.apis.resources import INGRESSES, SECRETS, SERVICES
 from windlass.client import KeyedLoop, own_key, split_key
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, is_being_deleted
 from windlass_dns.claims import Claim, annotation_errors, claims_of_ingress, claims_of_service
 from windlass_dns.events import REJECTED, HostEvents
 from windlass_dns.identity import confirm_identity
@@ -16,7 +16,7 @@ from windlass_dns.owners import find_owners
 from windlass_dns.session import Registrations, Sessions
 from windlass_dns.tenancy import Allocation, allocate
 from windlass_dns.zone_sync import ZoneSync
-from windlass_dns.zones import change_status, domain_of, entries_of, is_deleted, zone_for_host
+from windlass_dns.zones import change_status, domain_of, entries_of, zone_for_host
 
 CONCURRENT_ZONES = 4
 GATHER_SECONDS = 0.2
@@ -85,7 +85,7 @@ class DnsController:
     async def _sync(self, zone: Obj, zones: list[Obj]) -> float | None:
         domain = domain_of(zone)
         finalizers = zone["metadata"].get("finalizers") or []
-        if is_deleted(zone) and (FINALIZER not in finalizers or _is_empty(zone)):
+        if is_being_deleted(zone) and (FINALIZER not in finalizers or _is_empty(zone)):
             await self._set_finalizers(zone, [name for name in finalizers if name != FINALIZER])
             return None
         if FINALIZER not in finalizers:
@@ -111,7 +111,7 @@ class DnsController:
 
     def _allocate(self, zone: Obj, zones: list[Obj]) -> Allocation | None:
         """Return None if a claim may be missing, so that its absence removes nothing."""
-        if is_deleted(zone):
+        if is_being_deleted(zone):
             return Allocation()
         if self._ingresses.lacks_objects or self._services.lacks_objects:
             return None

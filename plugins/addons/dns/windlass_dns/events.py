@@ -4,10 +4,11 @@ from collections.abc import Iterator
 
 from windlass import Clock, ObjView
 from windlass.client import EventRecorder
+from windlass.objects import is_being_deleted
 from windlass_dns.claims import INGRESS, Claim
 from windlass_dns.names import CONFLICT, FAILED, NO_ADDRESS, PENDING, PUBLISHED, RESERVED, UNMANAGED
 from windlass_dns.tenancy import Allocation
-from windlass_dns.zones import domain_of, entries_of, is_deleted
+from windlass_dns.zones import domain_of, entries_of
 
 REJECTED = "DNSHostRejected"
 NOTICES = {
@@ -49,7 +50,7 @@ class HostEvents:
 
     def report_failure(self, zone: ObjView, error: str) -> None:
         """Record a provider's failure on the zone, where it also explains a deletion that waits."""
-        hint = ". To delete the zone and leave its records, set spec.keepRecords" if is_deleted(zone) else ""
+        hint = ". To delete the zone and leave its records, set spec.keepRecords" if is_being_deleted(zone) else ""
         self._recorder.event(zone, "Warning", "DNSProviderFailed", error + hint)
 
     def report_leftovers(self, zone: ObjView, name: str, reason: str) -> None:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from windlass import ControllerContext, Obj, ObjView
 from windlass.clock import rfc3339
-from windlass.objects import set_condition
+from windlass.objects import is_being_deleted, set_condition
 from windlass_dns.events import HostEvents
 from windlass_dns.journal import Journal
 from windlass_dns.names import CONFLICT, FAILED, FINISHED, MAX_REJECTIONS, PENDING, PUBLISHED
@@ -16,7 +16,7 @@ from windlass_dns.schedule import Schedule
 from windlass_dns.session import Session, Sessions
 from windlass_dns.surroundings import find_delegation
 from windlass_dns.tenancy import Allocation
-from windlass_dns.zones import change_status, domain_of, entries_of, is_deleted, owner_of
+from windlass_dns.zones import change_status, domain_of, entries_of, owner_of
 
 CHECK_SECONDS = 3600.0
 """How often a host is compared with the zone, which repairs a record that somebody has deleted."""
@@ -67,7 +67,7 @@ class ZoneSync:
         any zone, for which an order with hosts in several zones may wait.
         """
         zone = await change_status(self._client, domain_of(zone), partial(_record, zone, allocation))
-        settings = zone["metadata"]["generation"], owner_of(zone), is_deleted(zone), secret_version
+        settings = zone["metadata"]["generation"], owner_of(zone), is_being_deleted(zone), secret_version
         self._schedule.note_settings(settings)
         tasks = {
             **self._challenge_tasks(zone, longest_seconds + VALIDATION_SECONDS),
@@ -125,7 +125,7 @@ class ZoneSync:
             status["error"] = error
             for edit in edits:
                 edit(status)
-            if is_deleted(zone):
+            if is_being_deleted(zone):
                 _explain_deletion(rfc3339(self._clock.now()), status)
 
         return await change_status(self._client, domain_of(zone), apply)
@@ -138,7 +138,7 @@ class ZoneSync:
         needed = [
             one
             for one in challenges
-            if one["state"] != FINISHED and self._challenge_deadlines[one["id"]] > now and not is_deleted(zone)
+            if one["state"] != FINISHED and self._challenge_deadlines[one["id"]] > now and not is_being_deleted(zone)
         ]
         tasks = {}
         for challenge in challenges:

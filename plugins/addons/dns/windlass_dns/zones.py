@@ -6,6 +6,7 @@ from copy import deepcopy
 
 from windlass import ConflictError, Obj, ObjView
 from windlass.client import Client
+from windlass.objects import is_being_deleted
 from windlass_dns.addresses import is_wildcard, is_within
 from windlass_dns.names import ALL_NAMESPACES, ZONES
 
@@ -20,11 +21,6 @@ def owner_of(zone: ObjView) -> str:
     return str(zone.get("status", {}).get("owner") or zone["metadata"]["uid"])
 
 
-def is_deleted(zone: ObjView) -> bool:
-    """Return whether a zone's records are being removed."""
-    return bool(zone["metadata"].get("deletionTimestamp"))
-
-
 def entries_of(zone: ObjView, field: str) -> list[Obj]:
     """Return a list of a zone's status."""
     return list(zone.get("status", {}).get(field) or ())
@@ -32,7 +28,7 @@ def entries_of(zone: ObjView, field: str) -> list[Obj]:
 
 def zone_containing(name: str, zones: Iterable[ObjView]) -> ObjView | None:
     """Return the innermost zone of a name, unless there is none."""
-    found = [zone for zone in zones if is_within(name, domain_of(zone)) and not is_deleted(zone)]
+    found = [zone for zone in zones if is_within(name, domain_of(zone)) and not is_being_deleted(zone)]
     return max(found, key=lambda zone: len(domain_of(zone)), default=None)
 
 
@@ -42,7 +38,7 @@ def zone_for_host(host: str, zones: Iterable[ObjView]) -> ObjView | None:
         (len(domain), domain == domain_of(zone), domain_of(zone), zone)
         for zone in zones
         for domain in (domain_of(zone), *zone["spec"].get("delegatedDomains", ()))
-        if is_within(host, domain) and not is_deleted(zone)
+        if is_within(host, domain) and not is_being_deleted(zone)
     ]
     return max(matches, key=lambda match: match[:3])[3] if matches else None
 

@@ -14,7 +14,7 @@ MAX_DOCUMENT_BYTES = 4 << 20
 MAX_ATTEMPTS = 10
 DIGEST_HEADER = "Docker-Content-Digest"
 OWNER_HEADER = "windlass-namespace-uid"
-NOT_SERVED = "the cluster has no image registry: upgrade it, or unblock its plugin windlass-images"
+NOT_SERVED = "the cluster has no image registry: unblock its plugin windlass-images"
 
 
 @asynccontextmanager

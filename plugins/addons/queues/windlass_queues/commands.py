@@ -45,9 +45,7 @@ def _read(scope: Scope) -> Obj:
     except (ForbiddenError, NotFoundError) as error:
         if isinstance(error, ForbiddenError) and PATH not in error.message:  # it is about Jobs, not an unknown path
             raise
-        raise WindlassError(
-            f"the cluster does not serve {PATH}; upgrade it, or unblock its plugin windlass-queues"
-        ) from error
+        raise WindlassError(f"the cluster does not serve {PATH}; unblock its plugin windlass-queues") from error
 
 
 def _table(rows: Rows, if_empty: str) -> str:

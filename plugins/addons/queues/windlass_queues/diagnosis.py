@@ -7,7 +7,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import JOBS, PODS
 from windlass.errors import WindlassError
-from windlass.objects import find_condition, is_condition_true, key_of
+from windlass.objects import get_condition, has_condition, key_of
 from windlass_diagnosis import Check, Problem
 from windlass_queues.jobs import admission_of, is_finishing
 from windlass_queues.names import QUEUES, Reason, queue_name
@@ -47,7 +47,7 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
 
 async def examine_pod(pod: Obj, _cluster: Any) -> AsyncIterator[Problem]:
     """Yield the same for a pod that is queued by itself."""
-    condition = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
+    condition = get_condition(pod, "PodScheduled") or {}
     queued = recorded_wait(condition)
     if queued and not pod["spec"].get("nodeName") and not _expects_node(pod):
         yield _problem("pod", queued.reason, queued.message)
@@ -55,7 +55,7 @@ async def examine_pod(pod: Obj, _cluster: Any) -> AsyncIterator[Problem]:
 
 def _expects_node(obj: Obj) -> bool:
     """Return whether an autoscaler starts a machine for a Job or a pod. It reports that wait itself."""
-    return is_condition_true((obj.get("status") or {}).get("conditions"), "NodeExpected")
+    return has_condition(obj, "NodeExpected")
 
 
 def _problem(kind: str, reason: str, message: str) -> Problem:

@@ -3,7 +3,7 @@
 from windlass import ObjView
 from windlass.apis.resources import JOBS
 from windlass.clock import MAX_SKEW_SECONDS, parse_rfc3339
-from windlass.objects import find_condition, get_controller_of, is_being_deleted, is_condition_true
+from windlass.objects import find_condition, get_condition, get_controller_of, is_being_deleted, is_condition_true
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass_kinds.objects.workloads import ADMITTED, is_gated
 from windlass_queues.names import Reason
@@ -25,7 +25,7 @@ def past_seconds(timestamp: str, now: float) -> float:
 
 def admission_of(job: ObjView) -> ObjView:
     """Return a Job's condition `Admitted`, which is empty until the first plan."""
-    return find_condition((job.get("status") or {}).get("conditions"), ADMITTED) or {}
+    return get_condition(job, ADMITTED) or {}
 
 
 def is_admitted(job: ObjView) -> bool:

@@ -6,7 +6,14 @@ from typing import Any
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import JOBS, NAMESPACES, NODES, PODS
-from windlass.objects import find_condition, is_condition_true, is_extended, is_terminal, key_of, labels_of
+from windlass.objects import (
+    get_condition,
+    is_extended,
+    is_ready,
+    is_terminal,
+    key_of,
+    labels_of,
+)
 from windlass.plugin.apiserver import ServerContext
 from windlass.plugin.interfaces.authn import Attributes
 from windlass_kinds.objects.devices import WHOLE_DEVICE, device_number, device_share
@@ -81,7 +88,7 @@ def _waiting_jobs(jobs: Iterable[ObjView]) -> Iterator[Obj]:
 
 def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterator[Obj]:
     for pod in pods:
-        condition = find_condition(pod["status"].get("conditions"), "PodScheduled") or {}
+        condition = get_condition(pod, "PodScheduled") or {}
         if condition.get("status") != "False":
             continue
         queue = queue_name(pod) or default_queue(queues, pod["metadata"]["namespace"])
@@ -109,7 +116,7 @@ def _node_entry(node: ObjView, pods: Iterable[ObjView]) -> Obj:
 
 
 def _state_of(node: ObjView) -> str:
-    if not is_condition_true((node.get("status") or {}).get("conditions"), "Ready"):
+    if not is_ready(node):
         return "NotReady"
     return "Cordoned" if (node.get("spec") or {}).get("unschedulable") else READY
 

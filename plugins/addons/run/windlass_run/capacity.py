@@ -13,7 +13,7 @@ from windlass.apis.resources import JOBS, PERSISTENTVOLUMECLAIMS, RESOURCEQUOTAS
 from windlass.client import Client
 from windlass.objects import annotations_of, int_value, labels_of
 from windlass_run import names
-from windlass_run.launching import claim_spec
+from windlass_run.manifests import claim_spec
 from windlass_run.programs import Report
 
 NO_CLASS = "the cluster has no default StorageClass"

@@ -8,7 +8,7 @@ from contextlib import suppress
 from windlass import ConflictError, ControllerContext, NotFoundError, Obj
 from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.client import KeyedLoop, own_key, split_key
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_controlled_by, is_terminal
 from windlass_run import fallback, names, placement, states
 
 TRACKING = "batch.kubernetes.io/job-tracking"
@@ -87,7 +87,7 @@ class AttemptController:
         """Delete a pod, and its own claim if that never had a volume. The claim would count against a quota."""
         await self._delete(pod)
         claim = self._claim_of(pod)
-        if claim and (get_controller_of(claim) or {}).get("uid") == pod["metadata"]["uid"]:
+        if claim and is_controlled_by(claim, pod["metadata"]["uid"]):
             metadata = claim["metadata"]
             if not claim["spec"].get("volumeName"):
                 version = metadata["resourceVersion"]

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
 from windlass_run import names, retention
-from windlass_run.manifests import MAX_RESTARTS, SCRATCH, shared_claims
+from windlass_run.manifests import MAX_RESTARTS, SCRATCH, claim_spec, shared_claims
 from windlass_run.names import PROGRAMS_VOLUME
 from windlass_run.options import Options
 from windlass_run.workdir.places import Place, is_below
@@ -95,11 +95,6 @@ def layout_of(job: Obj) -> Layout | None:
 def command_of(language: str, program: str, *arguments: str) -> list[str]:
     """Return the command line of a program in `inside`."""
     return [*INTERPRETERS[language], f"{PROGRAMS_PATH}/{program}.{language}", *arguments]
-
-
-def claim_spec(size: str) -> Obj:
-    """Return the spec of a working directory's claim."""
-    return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
 
 
 def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> list[Obj]:

@@ -68,9 +68,8 @@ def objects_of(job: Obj, package: Package, options: Options) -> list[Obj]:
         objects.append({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service})
     if any(volume["name"] == names.VOLUME and "persistentVolumeClaim" in volume for volume in spec["volumes"]):
         metadata = metadata | {"name": f"{name}-{names.VOLUME}"}
-        objects.append(
-            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": _claim(options)}
-        )
+        claim = claim_spec(options.output_size)
+        objects.append({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": claim})
     return objects
 
 
@@ -271,18 +270,19 @@ def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bo
     for at, volume in enumerate(options.volumes):
         yield _Mount({"name": f"data-{at}", **_source(volume)}, volume.path, volume.is_read_only)
     if options.output:
-        template = {"metadata": {"labels": {names.LABEL: name}}, "spec": _claim(options)}
+        template = {"metadata": {"labels": {names.LABEL: name}}, "spec": claim_spec(options.output_size)}
         source: Obj = {"persistentVolumeClaim": {"claimName": f"{name}-{names.VOLUME}"}}
         if has_own_claims:
             source = {"ephemeral": {"volumeClaimTemplate": template}}
         yield _Mount({"name": names.VOLUME, **source}, options.outputs[0].rpartition(":")[2])
 
 
+def claim_spec(size: str) -> Obj:
+    """Return the spec of the claim for a run's files."""
+    return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+
+
 def _source(volume: Volume) -> Obj:
     if volume.source.startswith("/"):
         return {"hostPath": {"path": volume.source, "type": "Directory"}}
     return {"persistentVolumeClaim": {"claimName": volume.source}}
-
-
-def _claim(options: Options) -> Obj:
-    return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": options.output_size}}}

@@ -7,7 +7,7 @@ before the scheduler has found one, the pod is replaced by one with the earlier 
 import copy
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, is_condition_true
+from windlass.objects import annotations_of, is_ready
 from windlass.plugin.interfaces.cluster_view import Taint, Toleration
 from windlass_run import names
 
@@ -23,7 +23,7 @@ def only_node_of(claim: ObjView, volume: ObjView | None) -> str:
 
 def is_available(node: ObjView | None, pod: ObjView) -> bool:
     """Return whether a node exists, is ready, and is neither cordoned nor tainted against a pod."""
-    if not node or not is_condition_true((node.get("status") or {}).get("conditions"), "Ready"):
+    if not node or not is_ready(node):
         return False
     spec = node.get("spec") or {}
     if spec.get("unschedulable"):

@@ -1,4 +1,4 @@
-"""Checks a run against other add-ons before it is submitted. The cluster may lack either, or have an older version."""
+"""Checks a run against other add-ons before it is submitted. The cluster may lack either."""
 
 from difflib import get_close_matches
 

@@ -1,12 +1,18 @@
 """Reads the state of a run from its Job and its pods. Pure."""
 
 import signal
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, find_condition, is_being_deleted, is_condition_true, is_terminal
+from windlass.objects import (
+    annotations_of,
+    get_condition,
+    has_condition,
+    is_being_deleted,
+    is_terminal,
+)
 from windlass_run import names
 
 KILLED_BY = 128
@@ -33,10 +39,6 @@ class Outcome(NamedTuple):
 
     def __str__(self) -> str:
         return self.reason or f"exited with {self.code}"
-
-
-def _conditions(obj: Obj) -> Sequence[Obj]:
-    return (obj.get("status") or {}).get("conditions") or ()
 
 
 def _state_of(pod: Obj, key: str, name: str) -> Obj:
@@ -74,7 +76,7 @@ def claim_of(pod: Obj) -> str:
 
 def is_finished(job: Obj) -> bool:
     """Return whether a Job has ended, and all its pods have."""
-    return is_condition_true(_conditions(job), "Complete") or is_condition_true(_conditions(job), "Failed")
+    return has_condition(job, "Complete") or has_condition(job, "Failed")
 
 
 def is_cancelled(job: Obj) -> bool:
@@ -84,7 +86,7 @@ def is_cancelled(job: Obj) -> bool:
 
 def failure_of(job: Obj) -> ObjView:
     """Return the condition with the reason for which a Job has failed, or an empty one."""
-    return find_condition(_conditions(job), "Failed") or find_condition(_conditions(job), "FailureTarget") or {}
+    return get_condition(job, "Failed") or get_condition(job, "FailureTarget") or {}
 
 
 def is_array(job: Obj) -> bool:
@@ -158,7 +160,7 @@ def _outcome_in_status(pod: Obj) -> Outcome:
     terminated = _container_state(pod).get("terminated") or {}
     code = terminated.get("exitCode", KILLED_BY + signal.SIGKILL)
     note = _note_of(pod)
-    disruption = find_condition(_conditions(pod), "DisruptionTarget") or {}
+    disruption = get_condition(pod, "DisruptionTarget") or {}
     if status.get("reason") == "DeadlineExceeded":
         return out_of_time(0 if note == f"{INTERRUPTED}0" else code)
     if disruption.get("status") == "True" and (code or is_being_deleted(pod) or status.get("phase") == "Failed"):
@@ -196,7 +198,7 @@ def out_of_time(code: int = 0) -> Outcome:
 
 def _with_awaited_machine(obj: Obj, reason: str) -> str:
     """Put what an autoscaler reports about a Job or a pod before `reason`. A machine that starts replaces it."""
-    condition = find_condition(_conditions(obj), "NodeExpected")
+    condition = get_condition(obj, "NodeExpected")
     if not condition:
         return reason
     awaited = f"it {condition.get('message', '')}"
@@ -205,7 +207,7 @@ def _with_awaited_machine(obj: Obj, reason: str) -> str:
 
 def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
     """Return what keeps a run's pods from starting, or '' if nothing is known."""
-    admission = find_condition(_conditions(job), "Admitted") or {}
+    admission = get_condition(job, "Admitted") or {}
     if job["spec"].get("suspend"):
         return "its Job is suspended"
     if admission.get("status") == "False":
@@ -213,7 +215,7 @@ def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
     for pod in pods:
         if is_terminal(pod) or is_being_deleted(pod):
             continue
-        scheduling = find_condition(_conditions(pod), "PodScheduled") or {}
+        scheduling = get_condition(pod, "PodScheduled") or {}
         waiting = _container_state(pod).get("waiting") or {}
         if scheduling.get("status") == "False":
             message = str(scheduling.get("message") or scheduling.get("reason", ""))

@@ -7,7 +7,7 @@ import click
 from windlass import ForbiddenError, Obj, WindlassError
 from windlass.apis import resources as api
 from windlass.client import Client
-from windlass.objects import find_condition, labels_of
+from windlass.objects import get_condition, labels_of
 from windlass_kinds.objects.access import CREATED_FOR, HAS_USERS, ISOLATION_POLICY, isolation_of, isolation_policy
 from windlass_users.access import READER, find, set_label
 from windlass_users.tokens import SYSTEM, User
@@ -104,7 +104,7 @@ def _listed(namespaces: set[str]) -> str:
 
 async def _warn_of_open_nodes(client: Client) -> None:
     for node in (await client.list(api.NODES))["items"]:
-        degraded = find_condition((node.get("status") or {}).get("conditions"), "NetworkDegraded") or {}
+        degraded = get_condition(node, "NetworkDegraded") or {}
         if degraded.get("status") == "True" and NOT_ENFORCING & set(degraded.get("reason", "").split(",")):
             name = node["metadata"]["name"]
             click.echo(f"warning: node {name} cannot isolate its pods: {degraded.get('message', '')}", err=True)

@@ -12,7 +12,7 @@ from windlass.cli.terminal import escaped
 from windlass.client import Client
 from windlass.client.client import STRATEGIC_MERGE_PATCH
 from windlass.commands import Scope, scoped_command
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready
 from windlass_cli.toolkit.completion import complete_nodes
 from windlass_kinds.objects.volumes import ABANDONED, WAITING, unsent_condition, unsent_patch, unsent_writes
 
@@ -56,7 +56,7 @@ def abandon_writes(*, scope: Scope, claim: str, node: str, yes: bool, force: boo
 
 def _is_ready(scope: Scope, node: str) -> bool:
     try:
-        return is_condition_true(scope.get(NODES, node).get("status", {}).get("conditions"), "Ready")
+        return is_ready(scope.get(NODES, node))
     except NotFoundError:
         return False
 

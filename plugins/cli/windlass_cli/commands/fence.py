@@ -9,7 +9,7 @@ from windlass.apis.resources import NODES
 from windlass.cli.questions import confirm
 from windlass.client.messages import path_of
 from windlass.commands import Scope, scoped_command
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready
 from windlass_cli.commands.cordon import select_nodes
 from windlass_cli.toolkit.completion import complete_nodes
 from windlass_cli.unsent_writes import unsent_on
@@ -67,7 +67,7 @@ def _set_fence(scope: Scope, name: str, *, fenced: bool, dry_run: bool = False) 
             return False
         wanted = [taint for taint in taints if taint["key"] != OUT_OF_SERVICE]
         if fenced:
-            if is_condition_true(node.get("status", {}).get("conditions"), "Ready"):
+            if is_ready(node):
                 raise WindlassError(
                     f"node/{name} is Ready; move its pods with `windlass drain {name}`, "
                     "or power it off and wait until it is NotReady"

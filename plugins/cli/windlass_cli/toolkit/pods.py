@@ -3,9 +3,10 @@
 import click
 
 from windlass import Obj, WindlassError
-from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_condition_true
+from windlass.apimachinery.meta import annotations_of, is_being_deleted
 from windlass.apis.resources import PODS
 from windlass.commands import Scope, Target
+from windlass.objects import is_ready
 
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
@@ -41,9 +42,7 @@ def running_pod(scope: Scope, target: Target) -> Obj:
 
 
 def _health(pod: Obj) -> tuple[bool, ...]:
-    status = pod["status"]
-    is_ready = is_condition_true(status.get("conditions"), "Ready")
-    return status.get("phase") == "Running", not is_being_deleted(pod), is_ready
+    return pod["status"].get("phase") == "Running", not is_being_deleted(pod), is_ready(pod)
 
 
 def container_names(pod: Obj) -> list[str]:

@@ -5,9 +5,8 @@ Such a claim waits for its pod, which chooses the node. Any other claim must not
 
 from windlass import ObjView
 from windlass.apis.resources import PODS, STATEFULSETS
-from windlass.objects import get_controller_of, is_being_deleted, labels_of
+from windlass.objects import get_controller_of, is_being_deleted, is_terminal, labels_of
 from windlass.plugin.interfaces.stored_objects import StoredObjects
-from windlass_backups.builtin_objects import has_ended
 from windlass_backups.names import TEMPORARY
 from windlass_kinds.objects.volumes import claims_of
 
@@ -19,7 +18,7 @@ def used_claims(objects: StoredObjects) -> set[tuple[str, str]]:
 
 
 def _comes_back(objects: StoredObjects, pod: ObjView) -> bool:
-    if has_ended(pod) or TEMPORARY in labels_of(pod):
+    if is_terminal(pod) or TEMPORARY in labels_of(pod):
         return False
     return not is_being_deleted(pod) or _is_wanted_by_stateful_set(objects, pod)
 

@@ -21,11 +21,10 @@ from windlass.apis.resources import (
     VOLUMESNAPSHOTCONTENTS,
 )
 from windlass.errors import BackupError
-from windlass.objects import annotations_of, get_controller_of
+from windlass.objects import annotations_of, get_controller_of, is_terminal
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.restore import Restore
 from windlass.plugin.interfaces.stored_objects import StoredObjects
-from windlass_backups.builtin_objects import has_ended
 from windlass_backups.cluster.claims import LOST, SHARED, is_on_node, mark_lost
 from windlass_backups.storage_classes import access_modes_in, is_local_class
 from windlass_kinds.objects.docker_volumes import MOVE_IN, REQUEST
@@ -78,7 +77,7 @@ def localize_classes(objects: StoredObjects) -> list[str]:
 
 def is_job_running(pod: ObjView) -> bool:
     """Return whether a pod of a Job is unfinished. A drill suspends the Job, so no claim may wait for that pod."""
-    return (get_controller_of(pod) or {}).get("kind") == "Job" and not has_ended(pod)
+    return (get_controller_of(pod) or {}).get("kind") == "Job" and not is_terminal(pod)
 
 
 def detach_storage(objects: StoredObjects) -> Iterator[str]:

@@ -6,9 +6,8 @@ from dataclasses import dataclass
 
 from windlass import Obj
 from windlass.apis import resources
-from windlass.objects import get_controller_of, is_condition_true
+from windlass.objects import get_controller_of, is_condition_true, is_terminal
 from windlass.plugin.interfaces.stored_objects import StoredObjects
-from windlass_backups.builtin_objects import has_ended
 from windlass_backups.host_paths import HostPath, host_paths, template_of
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -122,5 +121,5 @@ def templates_in(objects: StoredObjects) -> Iterator[Template]:
             with suppress(KeyError, TypeError):  # the API does not validate its data
                 yield Template(revision["data"]["spec"]["template"], revision, owner)
     for pod in objects.of(resources.PODS):
-        if not get_controller_of(pod) and not has_ended(pod):
+        if not get_controller_of(pod) and not is_terminal(pod):
             yield Template(pod, pod, pod)

@@ -8,8 +8,7 @@ import click
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.errors import ForbiddenError, NotFoundError
-from windlass.objects import annotations_of
-from windlass_backups.builtin_objects import is_ready
+from windlass.objects import annotations_of, is_ready
 from windlass_backups.commands import session
 from windlass_kinds.objects.docker_volumes import (
     DOCKER_VOLUME,

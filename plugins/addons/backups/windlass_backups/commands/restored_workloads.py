@@ -14,8 +14,7 @@ import orjson
 from windlass import ApiError, NotFoundError, Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, PODS, REPLICASETS, STATEFULSETS
 from windlass.client import Client
-from windlass.objects import get_controller_of, is_condition_true
-from windlass_backups.builtin_objects import has_ended, is_ready
+from windlass.objects import get_controller_of, is_condition_true, is_ready, is_terminal
 from windlass_backups.cluster.images import REGISTRY, ImageError, Images, by_label
 from windlass_backups.lookups import items
 from windlass_backups.names import TEMPORARY
@@ -122,7 +121,7 @@ async def _count_pods(client: Client) -> dict[Key, Count]:
                 workloads[key] = key
                 counts[key] = Count(0, wanted)
     for pod in await items(client, PODS, label_selector=f"!{TEMPORARY}"):
-        if has_ended(pod):
+        if is_terminal(pod):
             continue
         owner = _owner_key(pod)
         key = workloads[owner] if owner in workloads else _key(pod, "Pod")  # a bare pod, or one of an operator

@@ -10,7 +10,7 @@ from datetime import datetime
 
 from windlass import Obj, ObjView
 from windlass.clock import Gap
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, namespaced_name
 from windlass_backups.controllers.retention import has_expired, kept_ids, snapshot_id
 from windlass_backups.names import FINISHED, IMPORTED, OTHER_WRITER, is_stored, phase_of
 
@@ -68,7 +68,7 @@ def had_concurrent_writer(backup: ObjView) -> bool:
 def plan_catalog(observed: Observed) -> CatalogPlan:
     """Return the changes for one repository. Another cluster's snapshots are listed, and never forgotten."""
     owners = {**observed.repository["spec"].get("formerNamespaces", {}), **observed.namespaces}
-    by_name = {_key(backup): backup for backup in observed.objects}
+    by_name = {namespaced_name(backup): backup for backup in observed.objects}
     kept, dropped = _apply_retention(observed, owners, by_name)
     plan = CatalogPlan()
     plan.forget = {snapshot_id(backup) for backup in dropped if not _other_writer(backup)}
@@ -94,7 +94,7 @@ def plan_catalog(observed: Observed) -> CatalogPlan:
     taken = set(by_name)
     for (namespace, _), backup in reversed(missing.items()):
         plan.create.append(_placed(backup, namespace, taken))
-        taken.add(_key(plan.create[-1]))
+        taken.add(namespaced_name(plan.create[-1]))
     return plan
 
 
@@ -108,7 +108,7 @@ def _apply_retention(
     dropped: list[Obj] = []
     for backup in observed.stored:
         # A snapshot that no object represents may be the upload of an unfinished or failed task of the same name.
-        task = None if snapshot_id(backup) in represented else by_name.get(_key(backup))
+        task = None if snapshot_id(backup) in represented else by_name.get(namespaced_name(backup))
         is_inconsistent = (
             task is not None
             and had_concurrent_writer(task)
@@ -133,10 +133,6 @@ def _apply_retention(
 
 def _other_writer(backup: ObjView) -> str | None:
     return annotations_of(backup).get(OTHER_WRITER)
-
-
-def _key(backup: ObjView) -> tuple[str, str]:
-    return backup["metadata"]["namespace"], backup["metadata"]["name"]
 
 
 def _placed(backup: Obj, namespace: str, taken: Collection[tuple[str, str]]) -> Obj:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from windlass import ApiError, Obj, ObjView
 from windlass.client import KeyedLoop, own_key
-from windlass.objects import is_condition_true, remove_condition
+from windlass.objects import is_ready, remove_condition
 from windlass.plugin.hostfs.files import staging_directory
 from windlass_backups.cluster.images import IMAGES, Image, ImageError, Images, by_label, listing_tag
 from windlass_backups.cluster.snapshots import (
@@ -71,7 +71,7 @@ class ClusterBackups:
     async def _reconcile(self, name: str) -> float | None:
         cluster = self._cluster
         repository = cluster.repositories.get("", name)
-        if repository is None or not is_condition_true(status_of(repository).get("conditions"), "Ready"):
+        if repository is None or not is_ready(repository):
             return None
         if not repository["spec"].get("includeCluster", True):
             conditions = remove_condition(status_of(repository)["conditions"], CONDITION)

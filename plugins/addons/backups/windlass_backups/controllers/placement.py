@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Sequence
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, is_ready, is_terminal
 from windlass.plugin.node_workers import is_holder_pod
-from windlass_backups.builtin_objects import has_ended, is_block, is_ready, volume_uses
+from windlass_backups.builtin_objects import is_block, volume_uses
 from windlass_backups.controllers.obstacles import FailedError
 from windlass_backups.names import METHOD, Method
 from windlass_kinds.objects.volumes import IS_DEFAULT, PROVISIONED_BY, claim_of, fits_node, node_terms, storage_class_of
@@ -16,7 +16,7 @@ LOOP_DRIVER = "windlass.dev/loop"
 
 def users_among(pods: Iterable[Obj]) -> list[Obj]:
     """Return the pods that are on a node, where their containers run or may start."""
-    return [pod for pod in pods if pod["spec"].get("nodeName") and not has_ended(pod) and not is_holder_pod(pod)]
+    return [pod for pod in pods if pod["spec"].get("nodeName") and not is_terminal(pod) and not is_holder_pod(pod)]
 
 
 def volume_entry(pod: ObjView, claim_name: str) -> Obj:

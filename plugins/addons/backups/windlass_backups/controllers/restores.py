@@ -13,7 +13,14 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.client import own_key, split_key
 from windlass.clock import parse_rfc3339
 from windlass.errors import ForbiddenError, InvalidError
-from windlass.objects import annotations_of, from_bytes, get_controller_of, is_being_deleted, new_controller_ref
+from windlass.objects import (
+    annotations_of,
+    from_bytes,
+    get_controller_of,
+    is_being_deleted,
+    is_controlled_by,
+    new_controller_ref,
+)
 from windlass_backups.controllers import placement, temporaries
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
@@ -239,4 +246,4 @@ class Restores(TaskLoop):
 
 def _populates(restore: Obj, claim: Obj | None) -> bool:
     """Return whether a claim owns a restore. An earlier claim of the same name has another UID."""
-    return claim is not None and (get_controller_of(restore) or {}).get("uid") == claim["metadata"]["uid"]
+    return claim is not None and is_controlled_by(restore, claim["metadata"]["uid"])

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS, VOLUMESNAPSHOTS
 from windlass.client import Informer, KeyedLoop, own_key
-from windlass.objects import is_being_deleted
-from windlass_backups.builtin_objects import condition_of, has_ended
+from windlass.objects import is_being_deleted, is_terminal
+from windlass_backups.builtin_objects import condition_of
 from windlass_backups.controllers.cluster import (
     BY_CLAIM,
     Cluster,
@@ -131,7 +131,7 @@ class TaskLoop(ABC):
         uid = task["metadata"]["uid"]
         check_node(status["node"], self.cluster.nodes.get("", status["node"]))
         pod = self.pod_of(task)
-        if pod is None or is_being_deleted(pod) or has_ended(pod):
+        if pod is None or is_being_deleted(pod) or is_terminal(pod):
             raise FailedError("PodDeleted", f"pod {status['pod']['name']}, which held the volume, has stopped")
         if uid not in self._heartbeats:
             # The node watches no tasks. It lists them when one of its pods gets this annotation.

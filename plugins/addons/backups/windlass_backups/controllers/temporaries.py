@@ -9,9 +9,16 @@ from contextlib import suppress
 from windlass import AlreadyExistsError, Obj, ObjView, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.errors import ForbiddenError, InvalidError
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, new_controller_ref
+from windlass.objects import (
+    annotations_of,
+    get_controller_of,
+    is_being_deleted,
+    is_ready,
+    is_terminal,
+    new_controller_ref,
+)
 from windlass.plugin.node_workers import holder_pod_spec
-from windlass_backups.builtin_objects import condition_of, has_ended, is_ready, lacks_storage
+from windlass_backups.builtin_objects import condition_of, lacks_storage
 from windlass_backups.controllers.cluster import BY_SERVED_CLAIM, Cluster, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.controllers.placement import node_for
@@ -114,7 +121,7 @@ def _check_holder(cluster: Cluster, pod: Obj) -> None:
     name = pod["metadata"]["name"]
     node = pod["spec"].get("nodeName")
     status = status_of(pod)
-    if has_ended(pod):
+    if is_terminal(pod):
         raise FailedError("PodFailed", f"pod {name} failed on node {node}: {status.get('message', 'see its events')}")
     if node and not is_ready(cluster.nodes.get("", node)):
         raise FailedError("NodeLost", f"node {node} is not Ready")

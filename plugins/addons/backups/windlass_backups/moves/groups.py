@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, is_being_deleted
+from windlass.objects import annotations_of, is_being_deleted, is_ready, is_terminal
 from windlass.plugin.node_workers import is_holder_pod
-from windlass_backups.builtin_objects import has_ended, is_ready, is_short_lived
+from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.moves.model import claim_names
 from windlass_kinds.objects.volumes import (
     MADE_BY_NODE,
@@ -83,7 +83,7 @@ class Inventory:
         return [
             pod
             for pod in self.pods
-            if not claim_names(pod).isdisjoint(claims) and not is_holder_pod(pod) and not has_ended(pod)
+            if not claim_names(pod).isdisjoint(claims) and not is_holder_pod(pod) and not is_terminal(pod)
         ]
 
     def templates_of(self, claims: Collection[str]) -> list[Obj]:

@@ -12,9 +12,9 @@ from windlass.aio import wait_event
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, SECRETS
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
-from windlass.objects import is_being_deleted
+from windlass.objects import is_being_deleted, is_terminal
 from windlass.plugin.node_workers import WorkerNode, is_holder_pod
-from windlass_backups.builtin_objects import has_ended, is_block, secret_data
+from windlass_backups.builtin_objects import is_block, secret_data
 from windlass_backups.names import HEARTBEAT_SECONDS, MAX_MESSAGE_CHARACTERS, SECRET_NAMESPACE, Phase, node_secret_name
 from windlass_backups.restic.repository import Repository
 from windlass_kinds.objects.volumes import claim_of, claims_of, unsent_writes
@@ -84,7 +84,7 @@ class Task:
         """Return whether a pod of this node has containers that use the volume, or is about to start them."""
         claim = self.claim()
         for pod in self.node.pods():
-            is_candidate = pod["metadata"]["namespace"] == self.namespace and not has_ended(pod)
+            is_candidate = pod["metadata"]["namespace"] == self.namespace and not is_terminal(pod)
             if is_candidate and claim in dict(claims_of(pod)) and not is_holder_pod(pod):
                 return True
         # A pod that was deleted by force may still run.

@@ -9,11 +9,11 @@ from contextlib import suppress
 
 from windlass import ForbiddenError, Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.objects import has_condition
 from windlass_compose.commands.target import Target, report
 from windlass_compose.guard.plan import HoldPlan
 from windlass_compose.guard.requests import Hold, is_confirmed, wanted_holds
 from windlass_compose.names import object_name
-from windlass_compose.rollouts.pods import has_condition
 from windlass_compose.status import WORKLOADS
 
 POLL_SECONDS = 0.2

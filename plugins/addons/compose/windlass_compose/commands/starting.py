@@ -7,7 +7,7 @@ from graphlib import TopologicalSorter
 from windlass import Obj, WindlassError
 from windlass.apis.resources import JOBS, REPLICASETS
 from windlass.client import Client
-from windlass.objects import annotations_of, get_controller_of, labels_of
+from windlass.objects import annotations_of, is_controlled_by, labels_of
 from windlass_compose.commands.selection import with_dependencies
 from windlass_compose.commands.target import Target, report
 from windlass_compose.kept_files.identity import instance_of
@@ -115,7 +115,7 @@ def has_previous_version(target: Target, service: Service) -> bool:
     """Return whether an earlier version of a stopped service starts if its dependencies fail."""
     uid = service.workload["metadata"]["uid"]
     replica_sets = target.objects([REPLICASETS])
-    owned = [replica_set for replica_set in replica_sets if (get_controller_of(replica_set) or {}).get("uid") == uid]
+    owned = [replica_set for replica_set in replica_sets if is_controlled_by(replica_set, uid)]
     if not owned:
         return False
     last = max(owned, key=lambda obj: number_of(annotations_of(obj).get("deployment.kubernetes.io/revision", "")))

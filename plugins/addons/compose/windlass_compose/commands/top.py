@@ -38,7 +38,7 @@ def top_command(target: Target, names: Sequence[str]) -> None:
 def _processes(target: Target, container: Container) -> list[Obj]:
     output = io.BytesIO()
     if run_in_container(target.scope, container.pod, container.key, [PROCESSES_COMMAND], stdout=output):
-        raise WindlassError(f"the node of {container.name} cannot list processes; upgrade it")
+        raise WindlassError(f"the node of {container.name} cannot list processes; see its agent's log")
     return list(json.loads(output.getvalue()))
 
 

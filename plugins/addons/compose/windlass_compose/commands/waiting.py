@@ -12,11 +12,11 @@ from windlass.backoff import Backoff
 from windlass.client import Client
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import RolloutError, wait_until_ready
-from windlass.objects import annotations_of, is_terminal
+from windlass.objects import annotations_of, has_condition, is_terminal
 from windlass_compose.commands.target import Target, report
 from windlass_compose.guard.reports import why_blocked
 from windlass_compose.markers import PODS_LOST, REVISION, services_of
-from windlass_compose.rollouts.pods import has_condition, is_observed, state_of, statuses_of
+from windlass_compose.rollouts.pods import is_observed, state_of, statuses_of
 from windlass_compose.status import WORKLOADS, Service, wanted_replicas
 from windlass_kinds.objects.workloads import is_gated
 

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from windlass import ApiError, Obj
 from windlass.apis.resources import EVENTS, NODES, PODS
 from windlass.client import Client
-from windlass.objects import is_terminal
+from windlass.objects import has_condition, is_terminal
 from windlass.plugin.interfaces.pulls import INSPECT_COMMAND
 from windlass_compose.markers import INSPECTION_LABEL
-from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, has_condition, state_of, statuses_of
+from windlass_compose.rollouts.pods import PULL_ERRORS, RESTRICTED, state_of, statuses_of
 
 RESPONSE_SECONDS = 10.0
 """How long a node may take to start. The pull itself has the node's own limits."""

@@ -1,7 +1,7 @@
 """How a pod's status shows another writer, for `why` and `compose ps`. Pure."""
 
 from windlass import Obj
-from windlass.objects import find_condition
+from windlass.objects import get_condition
 from windlass_compose.markers import SHARES_DATA_WITH
 from windlass_compose.rollouts.pods import is_running, state_of, statuses_of
 
@@ -18,7 +18,7 @@ def consent(names: str) -> str:
 
 def other_writer(pod: Obj) -> Obj:
     """Return the pod's condition about other writers if it is true, or else {}."""
-    condition = find_condition((pod.get("status") or {}).get("conditions"), CONDITION) or {}
+    condition = get_condition(pod, CONDITION) or {}
     return dict(condition) if condition.get("status") == "True" else {}
 
 

@@ -9,11 +9,10 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.clock import Age
-from windlass.objects import annotations_of, find_condition
+from windlass.objects import annotations_of, get_condition, has_condition
 from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE_FAILED, PODS_LOST, REVISION, services_of
 from windlass_compose.rollouts.pods import (
     PULL_ERRORS,
-    has_condition,
     has_failed,
     is_current,
     is_live,
@@ -241,6 +240,6 @@ def _pod_failure(dependency: Dependency, pod: Obj, age: Age) -> str:
             return "keeps exiting"
     if running_seconds(pod, age) > dependency.unhealthy_after_seconds:
         return "is unhealthy"
-    scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
+    scheduled = get_condition(pod, "PodScheduled") or {}
     age_seconds = age(pod["metadata"]["creationTimestamp"])
     return "cannot be scheduled" if scheduled.get("status") == "False" and age_seconds > SCHEDULING_SECONDS else ""

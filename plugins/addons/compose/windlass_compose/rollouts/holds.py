@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from windlass import ApiError, NotFoundError, Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, PODS, SERVICES
 from windlass.client import Informer, KeyedLoop
-from windlass.objects import annotations_of, is_being_deleted, labels_of
+from windlass.objects import annotations_of, has_condition, is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.markers import (
     ALL_PORTS,
@@ -27,15 +27,7 @@ from windlass_compose.markers import (
     WAIT_SECONDS,
     WAITING,
 )
-from windlass_compose.rollouts.pods import (
-    PULL_ERRORS,
-    has_condition,
-    is_live,
-    is_running,
-    service_of,
-    state_of,
-    statuses_of,
-)
+from windlass_compose.rollouts.pods import PULL_ERRORS, is_live, is_running, service_of, state_of, statuses_of
 from windlass_compose.rollouts.readiness import FIRST_RANDOM_PORT, awaited_ports, open_ports
 from windlass_kinds.objects.workloads import is_gated
 

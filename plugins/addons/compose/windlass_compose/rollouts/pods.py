@@ -2,7 +2,7 @@
 
 from windlass import Obj, ObjView
 from windlass.clock import Age
-from windlass.objects import annotations_of, is_being_deleted, is_condition_true, is_terminal, labels_of
+from windlass.objects import annotations_of, is_being_deleted, is_terminal, labels_of
 from windlass_compose.markers import ATTEMPT, PROJECT_LABEL, REVISION, SERVICE_LABEL
 from windlass_kinds.objects.pods import has_failed_for_good
 
@@ -32,11 +32,6 @@ def service_of(obj: ObjView) -> tuple[str, str]:
 def is_running(pod: Obj) -> bool:
     """Return whether a container of a pod runs."""
     return any(state_of(status, "running") for status in statuses_of(pod))
-
-
-def has_condition(obj: ObjView, condition: str) -> bool:
-    """Return whether a condition is true."""
-    return is_condition_true((obj.get("status") or {}).get("conditions"), condition)
 
 
 def is_observed(workload: ObjView) -> bool:

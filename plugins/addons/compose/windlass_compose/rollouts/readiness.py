@@ -16,10 +16,10 @@ from windlass.apis.resources import PODS
 from windlass.client import Client, KeyedLoop, own_key, split_key
 from windlass.clock import Ages, rfc3339
 from windlass.errors import BadRequestError
-from windlass.objects import annotations_of, set_condition
+from windlass.objects import annotations_of, has_condition, set_condition
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.markers import LISTENING, MUST_LISTEN, READINESS_GATE
-from windlass_compose.rollouts.pods import has_condition, is_live, running_seconds, service_of, statuses_of
+from windlass_compose.rollouts.pods import is_live, running_seconds, service_of, statuses_of
 
 FIRST_RANDOM_PORT = 32768
 """The start of Linux's default ephemeral range. A port from there on may differ between two runs of a program."""

@@ -3,7 +3,13 @@
 from collections.abc import Iterator
 
 from windlass import Obj
-from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted, is_terminal
+from windlass.objects import (
+    annotations_of,
+    get_condition,
+    get_controller_of,
+    is_being_deleted,
+    is_terminal,
+)
 from windlass_compose.markers import FOLLOWS, GATE, REPLACES, REVISION, services_of
 from windlass_compose.rollouts.dependencies import Observed, Obstacle
 from windlass_compose.rollouts.pods import is_current, is_live, number_of, service_of
@@ -90,7 +96,7 @@ def _affinity_of(pod: Obj) -> Obj:
 
 
 def _why_unschedulable(pod: Obj) -> str:
-    scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
+    scheduled = get_condition(pod, "PodScheduled") or {}
     return str(scheduled.get("message", "")) if scheduled.get("status") == "False" else ""
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.clock import Age, parse_rfc3339
-from windlass.objects import annotations_of, find_condition, get_controller_of
+from windlass.objects import annotations_of, get_condition, get_controller_of
 from windlass_compose.markers import NOT_RETRIED, PROVEN, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED, pairs_in
 from windlass_compose.rollouts.dependencies import Observed
 from windlass_compose.rollouts.pods import is_current, is_live, state_of, statuses_of
@@ -103,7 +103,7 @@ def _is_later_start(pod: Obj, status: Obj, deployment: Obj) -> bool:
 
 def _rolled_out_at(deployment: Obj, replica_set: str | None) -> str | None:
     """Return when the rollout of a ReplicaSet completed, or None if the Deployment does not report that."""
-    progress = find_condition((deployment.get("status") or {}).get("conditions"), "Progressing") or {}
+    progress = get_condition(deployment, "Progressing") or {}
     if progress.get("reason") != "NewReplicaSetAvailable":
         return None
     # The condition may be left from the previous rollout, and a new revision's first pod would then count as a

@@ -3,9 +3,8 @@
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, has_condition
 from windlass_compose.markers import ATTEMPT, NOT_RETRIED, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED, WAIT_WARNING
-from windlass_compose.rollouts.pods import has_condition
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command
 from windlass_compose.translation.inputs import Edition

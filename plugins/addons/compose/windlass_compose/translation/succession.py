@@ -1,7 +1,7 @@
 """Relates a new workload to the deployed ones: a finished one stays, a failed one runs again, others are replaced."""
 
 from windlass import Obj
-from windlass.objects import annotations_of, is_being_deleted, labels_of
+from windlass.objects import annotations_of, has_condition, is_being_deleted, labels_of
 from windlass_compose.kept_files.identity import instance_of
 from windlass_compose.markers import (
     ATTEMPT,
@@ -14,7 +14,7 @@ from windlass_compose.markers import (
     SERVICE_LABEL,
     services_of,
 )
-from windlass_compose.rollouts.pods import has_condition, has_failed, is_current, number_of
+from windlass_compose.rollouts.pods import has_failed, is_current, number_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Deployed
 

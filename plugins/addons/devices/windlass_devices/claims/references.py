@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from windlass import Obj, ObjView
-from windlass.objects import get_controller_of, is_being_deleted
+from windlass.objects import is_being_deleted, is_controlled_by, is_terminal
 from windlass_kinds.objects.pods import extended_claim_name
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
@@ -36,9 +36,7 @@ def claim_names_of(pod: ObjView) -> list[str]:
 
 def is_done(pod: ObjView) -> bool:
     """Return whether a pod will never use its devices again."""
-    if (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
-        return True
-    return is_being_deleted(pod) and not pod["spec"].get("nodeName")
+    return is_terminal(pod) or (is_being_deleted(pod) and not pod["spec"].get("nodeName"))
 
 
 def index_value(kind: str, namespace: str, name: str) -> str:
@@ -65,7 +63,7 @@ def index_pod(pod: ObjView) -> Sequence[str]:
 
 def is_owned_by(claim: ObjView, pod: ObjView) -> bool:
     """Return whether a claim was created for a pod."""
-    return bool((get_controller_of(claim) or {}).get("uid") == pod["metadata"]["uid"])
+    return is_controlled_by(claim, pod["metadata"]["uid"])
 
 
 def allocation_of(claim: ObjView) -> ObjView | None:

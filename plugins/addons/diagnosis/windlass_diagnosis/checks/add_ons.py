@@ -13,7 +13,7 @@ from windlass.apis.resources import (
     SERVICES,
     VALIDATINGWEBHOOKCONFIGURATIONS,
 )
-from windlass.objects import annotations_of, find_condition, labels_of
+from windlass.objects import annotations_of, get_condition, labels_of
 from windlass_diagnosis.checks.services import SERVICE_NAME
 from windlass_diagnosis.hooks import Check
 from windlass_diagnosis.problem import Finding, Pending, Problem
@@ -72,7 +72,7 @@ async def examine_webhooks(configuration: Obj, cluster: ClusterReader) -> AsyncI
 async def examine_api_service(api_service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield the problem of an aggregated API that is unavailable."""
     service = api_service["spec"].get("service")
-    condition = find_condition((api_service.get("status") or {}).get("conditions"), "Available")
+    condition = get_condition(api_service, "Available")
     if not service or not condition or condition["status"] != "False":
         return
     message = condition.get("message") or "it is unavailable"

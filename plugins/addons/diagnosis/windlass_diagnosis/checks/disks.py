@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from windlass import Obj
 from windlass.apis.resources import NODES
-from windlass.objects import find_condition
+from windlass.objects import get_condition
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 
 TAINT = "node.kubernetes.io/disk-pressure"
@@ -23,7 +23,7 @@ def split(message: str) -> tuple[str, str]:
 
 def explanation_of(node: Obj) -> tuple[str, str]:
     """Return why a node is short of disk space, and the remedy. Both are '' if it is not, or does not know. Pure."""
-    condition = find_condition(node.get("status", {}).get("conditions"), "DiskPressure") or {}
+    condition = get_condition(node, "DiskPressure") or {}
     return split(condition.get("message") or "") if condition.get("status") == "True" else ("", "")
 
 

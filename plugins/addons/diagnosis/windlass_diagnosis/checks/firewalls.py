@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from windlass import Obj
+from windlass.objects import is_terminal
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 
@@ -21,4 +22,4 @@ def closed_ports(obj: Obj, cluster: ClusterReader) -> Iterator[Problem]:
 
 
 def _holds_ports(pod: Obj) -> bool:
-    return bool(pod["spec"].get("nodeName")) and pod["status"].get("phase") not in ("Succeeded", "Failed")
+    return bool(pod["spec"].get("nodeName")) and not is_terminal(pod)

@@ -5,7 +5,7 @@ from ipaddress import ip_network
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import INGRESSCLASSES, INGRESSES, NODES, SERVICES
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready
 from windlass_diagnosis import policies
 from windlass_diagnosis.owners import pods_of
 from windlass_diagnosis.ports import target_port
@@ -79,7 +79,7 @@ def _cut_off(names: list[str], service: str, pod: ObjView, port: int) -> Problem
 
 
 async def _blocking(ingress: Obj, pod: Obj, port: int, cluster: ClusterReader) -> list[str]:
-    if not is_condition_true(pod["status"].get("conditions"), "Ready"):
+    if not is_ready(pod):
         return []
     entries = ingress.get("status", {}).get("loadBalancer", {}).get("ingress") or ()
     local = {pod["status"].get("hostIP"), *(entry["ip"] for entry in pod["status"].get("hostIPs") or ())}

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from windlass import Obj, ObjView
 from windlass.clock import chronological
-from windlass.objects import annotations_of, is_condition_true, labels_of
+from windlass.objects import annotations_of, has_condition, labels_of
 from windlass_diagnosis.checks.deleted import last_crash
 from windlass_diagnosis.checks.exits import explain_failed_pod
 from windlass_diagnosis.owners import jobs_of, owners_of, pods_of, template_of
@@ -24,7 +24,7 @@ async def examine(job: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Yield an error for a Job that has failed, and a warning for one that retries."""
     failure = _failure(job)
     status = job.get("status", {})
-    if _is_complete(job) or not (failure or status.get("failed")):
+    if has_condition(job, "Complete") or not (failure or status.get("failed")):
         return
     cron_job = next(iter(await owners_of(job, cluster)), None)
     if cron_job and await _is_superseded(job, cron_job, cluster):
@@ -94,7 +94,7 @@ async def _is_superseded(job: Obj, cron_job: Obj, cluster: ClusterReader) -> boo
         return True  # the successful Job may have been deleted
     siblings = await jobs_of(cron_job, cluster)
     later = [other for other in siblings if is_later(other["metadata"]["creationTimestamp"], created)]
-    return any(_failure(other) or _is_complete(other) for other in later)
+    return any(_failure(other) or has_condition(other, "Complete") for other in later)
 
 
 def _failure(job: ObjView) -> ObjView | None:
@@ -103,7 +103,3 @@ def _failure(job: ObjView) -> ObjView | None:
         (entry for entry in conditions if entry["type"] in ("Failed", "FailureTarget") and entry["status"] == "True"),
         None,
     )
-
-
-def _is_complete(job: ObjView) -> bool:
-    return is_condition_true(job.get("status", {}).get("conditions"), "Complete")

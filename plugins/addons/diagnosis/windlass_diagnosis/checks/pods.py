@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from windlass import Obj
 from windlass.apis.resources import CONTROLLERREVISIONS
-from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
+from windlass.objects import annotations_of, get_condition, has_condition, labels_of
 from windlass_diagnosis.checks import (
     claims,
     devices,
@@ -57,7 +57,7 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     owners = await owners_of(pod, cluster)
     if is_being_replaced(owners) or await _is_left_to_stateful_set(pod, owners, cluster):
         return
-    if pod["status"].get("phase") != "Failed" and not is_condition_true(pod["status"].get("conditions"), "Ready"):
+    if pod["status"].get("phase") != "Failed" and not has_condition(pod, "Ready"):
         yield await _pending(pod, containers, cluster)
     for problem in await _problems(pod, containers, owners, cluster):
         if problem.severity == "error":
@@ -85,7 +85,7 @@ async def _in_any_state(pod: Obj, containers: Sequence[Container], cluster: Clus
 def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> bool:
     if pod["status"].get("phase") == "Succeeded":
         return True
-    is_ready = is_condition_true(pod["status"].get("conditions"), "Ready")
+    is_ready = has_condition(pod, "Ready")
     return is_ready and not any(
         exits.has_exited_recently(container, cluster) or probes.may_fail_liveness(container, cluster)
         for container in containers
@@ -166,7 +166,7 @@ def _stage(pod: Obj, containers: Sequence[Container]) -> str:
             return f"{container.waiting_reason}: {container.waiting_message}"
         if container.waiting_reason:
             return container.waiting_reason
-    gate = find_condition(pod["status"].get("conditions"), annotations_of(pod).get(READINESS_GATE, "")) or {}
+    gate = get_condition(pod, annotations_of(pod).get(READINESS_GATE, "")) or {}
     return gate.get("message") or "not ready"
 
 
@@ -211,7 +211,7 @@ async def _failed(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> li
 async def _unexplained(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
     unmet = [condition for condition in pod["status"].get("conditions") or () if condition["status"] != "True"]
     seconds = min((cluster.seconds_since(entry.get("lastTransitionTime")) for entry in unmet), default=cluster.age(pod))
-    if is_condition_true(pod["status"].get("conditions"), "Ready"):
+    if has_condition(pod, "Ready"):
         return []
     if await claims.has_lost_volume(pod, cluster):
         return []

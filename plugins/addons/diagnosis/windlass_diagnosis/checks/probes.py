@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from windlass import Obj
-from windlass.objects import find_condition
+from windlass.objects import get_condition
 from windlass_diagnosis.causes import explanation
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.explanation import Explanation
@@ -130,7 +130,7 @@ def _is_mistake(found: Explanation) -> bool:
 def _severity(
     failure: Failure, found: Explanation, running: float, allowed: float | None, cluster: ClusterReader
 ) -> Severity:
-    ready = find_condition(failure.container.pod["status"].get("conditions"), "ContainersReady") or {}
+    ready = get_condition(failure.container.pod, "ContainersReady") or {}
     was_ready = failure.kind == "readiness" and cluster.seconds_since(ready.get("lastTransitionTime")) < running - 1
     # The `failureThreshold` of a startup probe states how long the start may take, and the node enforces it.
     is_limited = failure.kind == "startup" and allowed is None

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from windlass import Obj, ObjView
-from windlass.objects import is_condition_true, labels_of
+from windlass.objects import is_ready, labels_of
 from windlass_diagnosis.causes import addresses, explanation
 from windlass_diagnosis.causes.signs import Error, error_lines_in
 from windlass_diagnosis.containers import Container, containers_of
@@ -122,7 +122,7 @@ async def is_standby(container: Container, problem: Problem, owners: Sequence[Ob
     with cluster.optional():
         pods = await pods_of(owners[0], cluster) if owners else ()
         twins = [pod for pod in pods if template_key(pod) == template_key(container.pod)]
-        return any(is_condition_true(pod["status"].get("conditions"), "Ready") for pod in twins)
+        return any(is_ready(pod) for pod in twins)
     return False
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
-from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
+from windlass.objects import annotations_of, get_condition, has_condition, labels_of
 from windlass_diagnosis.checks import disks
 from windlass_diagnosis.checks.capacity import insufficient
 from windlass_diagnosis.checks.claims import has_lost_volume
@@ -34,12 +34,12 @@ _NODE_NOT_READY = re.compile(r"node\.kubernetes\.io/(not-ready|unreachable|netwo
 
 async def unscheduled(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> list[Problem]:
     """Explain why a pod has no node, unless one is about to become free."""
-    condition = find_condition(pod["status"].get("conditions"), "PodScheduled")
+    condition = get_condition(pod, "PodScheduled")
     if condition is None:
         return _ignored(pod, cluster.age(pod))
     if condition.get("reason") not in ("Unschedulable", "SchedulerError") or cluster.age(pod) < ATTEMPT_SECONDS:
         return []
-    if is_condition_true(pod["status"].get("conditions"), NODE_EXPECTED):
+    if has_condition(pod, NODE_EXPECTED):
         return []
     message = condition.get("message", "").partition(" preemption:")[0]
     evidence = [f"pod {pod['metadata']['name']}: {message}"]

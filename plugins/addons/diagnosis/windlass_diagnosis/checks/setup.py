@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from windlass import Obj
-from windlass.objects import find_condition
+from windlass.objects import get_condition
 from windlass_diagnosis.checks import disks, volumes
 from windlass_diagnosis.checks.references import is_about_reference
 from windlass_diagnosis.checks.storage_fixes import storage_fix
@@ -42,7 +42,7 @@ async def _failures(pod: Obj, containers: Sequence[Container], cluster: ClusterR
     has_stopped = any(container.state("terminated") for container in containers)
     if not has_stopped or any(container.state("running") for container in containers):
         return []
-    ready = find_condition(pod["status"].get("conditions"), "Ready") or {}
+    ready = get_condition(pod, "Ready") or {}
     unready_seconds = cluster.seconds_since(ready.get("lastTransitionTime"))
     if unready_seconds < SETUP_SECONDS:
         return []

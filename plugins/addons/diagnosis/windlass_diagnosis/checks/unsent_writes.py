@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_kinds.objects.volumes import (
@@ -56,7 +56,7 @@ async def _absence(name: str, cluster: ClusterReader) -> str:
         node = await cluster.get(NODES, name)
         if node is None:
             return ", and that node was deleted"
-        if not is_condition_true(node.get("status", {}).get("conditions"), "Ready"):
+        if not is_ready(node):
             return ", and that node is not ready"
     return ""
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from windlass import Obj
 from windlass.apis.resources import EVENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready, is_terminal
 from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
@@ -35,7 +35,7 @@ async def held_elsewhere(pod: Obj, message: str, cluster: ClusterReader) -> Prob
             node = await cluster.get(NODES, holder)
             if node is None or holder == pod["spec"]["nodeName"]:
                 continue
-            if is_condition_true(node.get("status", {}).get("conditions"), "Ready"):
+            if is_ready(node):
                 cause = f"Node {holder} has the claim {name}, which only one node may use at a time."
                 fix = ONE_NODE
             else:
@@ -46,7 +46,7 @@ async def held_elsewhere(pod: Obj, message: str, cluster: ClusterReader) -> Prob
 
 async def unhealthy(pod: Obj, cluster: ClusterReader) -> list[Problem]:
     """Return the current faults that drivers report for a pod's volumes. The pod itself may be ready."""
-    if not claims_of(pod) or pod["status"].get("phase") in ("Succeeded", "Failed"):
+    if not claims_of(pod) or is_terminal(pod):
         return []
     problems = []
     with cluster.optional():

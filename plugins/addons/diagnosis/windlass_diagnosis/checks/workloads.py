@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Iterator
 
 from windlass import Obj
 from windlass.apis.resources import SERVICEACCOUNTS
-from windlass.objects import annotations_of, find_condition, get_controller_of, is_condition_true
+from windlass.objects import annotations_of, get_condition, get_controller_of, is_condition_true
 from windlass_diagnosis.owners import is_freeing_capacity, is_observed, pods_of, template_of
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
@@ -40,7 +40,7 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
         return  # a Deployment repeats the condition of its ReplicaSet
     if workload["kind"] in ("Deployment", "DaemonSet", "Job") and is_gated(workload):
         return  # the check of gates gives the reason
-    lost = find_condition(workload.get("status", {}).get("conditions"), PODS_LOST)
+    lost = get_condition(workload, PODS_LOST)
     if lost and is_observed(workload):
         cause = "It runs only once, and a failure, a reboot, an eviction or a deletion has ended it."
         fix = "Check what it has left undone. It is not restarted until it is deployed again."
@@ -70,7 +70,7 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
 async def _rejection(workload: Obj, cluster: ClusterReader) -> str:
     """Return the error for the last pod that could not be created, if it is still missing."""
     if workload["kind"] in ("Deployment", "ReplicaSet", "ReplicationController"):
-        condition = find_condition(workload.get("status", {}).get("conditions"), "ReplicaFailure") or {}
+        condition = get_condition(workload, "ReplicaFailure") or {}
         return str(condition.get("message", "")) if condition.get("status") == "True" else ""
     if not _lacks_pods(workload):
         return ""
@@ -143,7 +143,7 @@ def examine_gate(workload: Obj, _cluster: ClusterReader) -> Iterator[Finding]:
 
 def examine_rollout(deployment: Obj, _cluster: ClusterReader) -> Iterator[Problem]:
     """Yield a warning for a rollout that is past its deadline."""
-    progress = find_condition(deployment.get("status", {}).get("conditions"), "Progressing") or {}
+    progress = get_condition(deployment, "Progressing") or {}
     is_late = progress.get("reason") == "ProgressDeadlineExceeded" and is_observed(deployment)
     if is_late and not deployment["spec"].get("paused"):
         cause = f"Its rollout has made no progress for over {duration(deployment['spec']['progressDeadlineSeconds'])}."

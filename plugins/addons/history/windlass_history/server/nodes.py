@@ -10,7 +10,7 @@ from windlass import ApiError, NotFoundError, Obj, UnavailableError
 from windlass.apis.resources import NODES, PODS
 from windlass.client import HttpRequest, HttpResponse, error_of
 from windlass.errors import BadRequestError, ErrorDetails
-from windlass.objects import find_condition
+from windlass.objects import get_condition
 from windlass.plugin.apiserver import ServerContext
 from windlass_history.paths import ON_NODE
 from windlass_history.server.recorder import FINAL, Recorder
@@ -80,8 +80,8 @@ def _path(node: str, *segments: str) -> str:
 
 def _is_off(server: ServerContext, node: str) -> bool:
     """Return whether a node has stopped reporting. Each request to it would wait for a timeout."""
-    conditions = ((server.reader.get(NODES.qualified, "", node) or {}).get("status") or {}).get("conditions")
-    return (find_condition(conditions, "Ready") or {}).get("status") == "Unknown"
+    found = server.reader.get(NODES.qualified, "", node) or {}
+    return (get_condition(found, "Ready") or {}).get("status") == "Unknown"
 
 
 async def read_log(

@@ -9,7 +9,7 @@ from windlass.client import HttpRequest, Transport
 from windlass_images.imported.names import LIST_PATH
 from windlass_images.remote import send
 
-NOT_KEPT = "the cluster does not keep imported images: upgrade it, or unblock its plugin windlass-images"
+NOT_KEPT = "the cluster does not keep imported images: unblock its plugin windlass-images"
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ import click
 from windlass import WindlassError
 from windlass.apis.resources import NODES
 from windlass.client import Client, load_kubeconfig
-from windlass.objects import is_condition_true
+from windlass.objects import is_ready
 from windlass_machines.adding.invitation import Invitation
 from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.embedded.installing import PREFIX
@@ -154,5 +154,4 @@ async def _read_state(client: Client, node: str) -> str:
         found = await client.get(NODES, node)
     except WindlassError as error:  # a new control plane interrupts the API briefly
         return f"the Node {node} cannot be read: {error}"
-    conditions = found.get("status", {}).get("conditions")
-    return "" if is_condition_true(conditions, "Ready") else f"the Node {node} is not Ready"
+    return "" if is_ready(found) else f"the Node {node} is not Ready"

@@ -14,6 +14,7 @@ from windlass.apis.resources import CSINODES, NAMESPACES, NODES, PERSISTENTVOLUM
 from windlass.client import Client, Informer, InformerFactory
 from windlass.clock import Clock, rfc3339
 from windlass.errors import NotFoundError, WindlassError
+from windlass.objects import is_terminal
 from windlass_replay.traces.allowed import allowed_part
 from windlass_replay.traces.recording import MARKER, VERSION
 
@@ -104,5 +105,4 @@ def _competes(obj: ObjView) -> bool:
     """Return False for a pod that has terminated, or that the scheduler does not consider yet."""
     if obj["kind"] != "Pod":
         return True
-    is_finished = obj.get("status", {}).get("phase") in ("Succeeded", "Failed")
-    return not is_finished and not obj["spec"].get("schedulingGates")
+    return not is_terminal(obj) and not obj["spec"].get("schedulingGates")

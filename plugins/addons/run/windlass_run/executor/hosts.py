@@ -17,7 +17,7 @@ from windlass import ApiError, NotFoundError, Obj, Resource, WindlassError
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.commands import connection_of
-from windlass.objects import find_condition, is_being_deleted, is_terminal
+from windlass.objects import get_condition, is_being_deleted, is_terminal
 from windlass_cli.public import Channels, open_channels
 from windlass_images.public import Program
 from windlass_run import manifests, names, states
@@ -130,7 +130,7 @@ class Host:
 
 
 def _waits_in_queue(job: Obj) -> bool:
-    condition = find_condition(job.get("status", {}).get("conditions"), "Admitted") or {}
+    condition = get_condition(job, "Admitted") or {}
     reason: str = condition.get("reason", "")
     return reason.startswith("WaitingFor")
 

@@ -10,7 +10,6 @@ const DAY_MILLISECONDS = 86_400_000;
 
 /** Return the plots of a response of the history's `usage` that was requested with `steps`. */
 export function usagePlots({ series, since, until }) {
-  if (!series) return emptyState("This API server is too old to report usage over time.");
   if (series.length === 0) return emptyState("Nothing ran in this period.");
   const devices = [...new Set(series.flatMap((group) => Object.keys(group.devices)))].sort();
   const measures = [

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
+from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration, without_options
 from windlass_scheduler.default_preemption import DefaultPreemption
 from windlass_scheduler.dynamic_resources import DynamicResources
 from windlass_scheduler.image_locality import ImageLocality
@@ -44,17 +44,6 @@ _FIT_OPTIONS: Mapping[str, OptionType] = {
 _SECONDS: OptionType = (lambda value: _is_number(value) and value > 0, "a positive number")
 
 
-def _plain(name: str, plugin: Callable[[], Any], weight: float = 1.0) -> SchedulerPluginRegistration:
-    """Register a plugin that takes no options of its own."""
-
-    def build(options: Mapping[str, Any]) -> Any:
-        if options:
-            raise ValueError(f"accepts only the options enabled and weight, but got {', '.join(sorted(options))}")
-        return plugin()
-
-    return _with_options(name, build, {}, weight)
-
-
 def _with_options(
     name: str, build: Callable[[Mapping[str, Any]], Any], types: Mapping[str, OptionType], weight: float = 1.0
 ) -> SchedulerPluginRegistration:
@@ -75,21 +64,21 @@ def _with_options(
 
 
 REGISTRATIONS = (
-    _plain("SchedulingGates", SchedulingGates),
-    _plain("NodeUnschedulable", NodeUnschedulable),
-    _plain("TaintToleration", TaintToleration, weight=3.0),
-    _plain("NodeAffinity", NodeAffinity, weight=2.0),
-    _plain("NodePorts", NodePorts),
+    without_options("SchedulingGates", SchedulingGates),
+    without_options("NodeUnschedulable", NodeUnschedulable),
+    without_options("TaintToleration", TaintToleration, weight=3.0),
+    without_options("NodeAffinity", NodeAffinity, weight=2.0),
+    without_options("NodePorts", NodePorts),
     _with_options("NodeResourcesFit", NodeResourcesFit, _FIT_OPTIONS),
-    _plain("VolumeRestrictions", VolumeRestrictions, weight=100.0),  # on any other node, the pod could not start
-    _plain("NodeVolumeLimits", NodeVolumeLimits),
+    without_options("VolumeRestrictions", VolumeRestrictions, weight=100.0),  # the pod could start on no other node
+    without_options("NodeVolumeLimits", NodeVolumeLimits),
     _with_options("VolumeBinding", VolumeBinding, {"bind_timeout_seconds": _SECONDS}),
-    _plain("PodTopologySpread", PodTopologySpread, weight=2.0),
-    _plain("InterPodAffinity", InterPodAffinity, weight=2.0),
-    _plain("DynamicResources", DynamicResources),
-    _plain("NodeDeclaredFeatures", NodeDeclaredFeatures),
-    _plain("DefaultPreemption", DefaultPreemption),
+    without_options("PodTopologySpread", PodTopologySpread, weight=2.0),
+    without_options("InterPodAffinity", InterPodAffinity, weight=2.0),
+    without_options("DynamicResources", DynamicResources),
+    without_options("NodeDeclaredFeatures", NodeDeclaredFeatures),
+    without_options("DefaultPreemption", DefaultPreemption),
     _with_options("NodeResourcesBalancedAllocation", NodeResourcesBalancedAllocation, {"resources": _NAMES}),
-    _plain("SelectorSpread", SelectorSpread, weight=2.0),
-    _plain("ImageLocality", ImageLocality),
+    without_options("SelectorSpread", SelectorSpread, weight=2.0),
+    without_options("ImageLocality", ImageLocality),
 )

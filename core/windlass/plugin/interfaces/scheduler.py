@@ -375,3 +375,17 @@ class SchedulerPluginRegistration:
     enabled_by_default: bool = True
     check_options: Callable[[Mapping[str, Any]], Sequence[str]] | None = None
     replaces: str | Sequence[str] = ()
+
+
+def without_options(name: str, create: Callable[[], Any], **fields: Any) -> SchedulerPluginRegistration:
+    """Register a plugin that takes no options of its own. `fields` are the registration's others."""
+
+    def check_options(options: Mapping[str, Any]) -> list[str]:
+        return [f"accepts only the options enabled and weight, but got {', '.join(sorted(options))}"] if options else []
+
+    def build(options: Mapping[str, Any]) -> Any:
+        if options:
+            raise ValueError(check_options(options)[0])
+        return create()
+
+    return SchedulerPluginRegistration(name, build, check_options=check_options, **fields)

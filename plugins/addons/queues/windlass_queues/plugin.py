@@ -13,6 +13,7 @@ from windlass import CommandRegistration, DriverRegistration, SchedulerPluginReg
 from windlass.lazy_names import builder
 from windlass.plugin.apiserver import ServerContext, ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
+from windlass.plugin.interfaces.scheduler import without_options
 from windlass_queues.command_table import COMMANDS, PATH
 
 windlass_hookspec_versions = (1,)
@@ -66,13 +67,7 @@ def register_commands() -> Sequence[CommandRegistration]:
     return COMMANDS
 
 
-def _check_options(options: Mapping[str, Any]) -> list[str]:
-    return [f"accepts only the options enabled and weight, but got {', '.join(sorted(options))}"] if options else []
-
-
-def _build_scheduler_plugin(options: Mapping[str, Any]) -> Any:
-    for mistake in _check_options(options):
-        raise ValueError(mistake)
+def _build_scheduler_plugin() -> Any:
     from windlass_queues.gate import Queues  # noqa: PLC0415
 
     return Queues()
@@ -81,7 +76,7 @@ def _build_scheduler_plugin(options: Mapping[str, Any]) -> Any:
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
     """Register the plugin that starts and preempts queued Jobs and pods."""
-    return [SchedulerPluginRegistration("Queues", _build_scheduler_plugin, check_options=_check_options)]
+    return [without_options("Queues", _build_scheduler_plugin)]
 
 
 @hookimpl(optionalhook=True)

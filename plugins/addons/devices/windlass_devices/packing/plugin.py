@@ -1,10 +1,9 @@
 """The built-in plugin `windlass-devices-packing`."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from windlass import hookimpl
-from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
+from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration, without_options
 
 windlass_hookspec_versions = (1,)
 
@@ -19,24 +18,9 @@ def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
     from windlass_devices.packing import baselines, fragmentation, usable  # noqa: PLC0415
 
     return [
-        _policy("DevicePacking", usable.DevicePacking, TIE_BREAKER_WEIGHT, is_enabled=True),
-        _policy("packing", usable.Packing, TIE_BREAKER_WEIGHT),
-        _policy("fragmentation", fragmentation.Fragmentation),
-        _policy("best-fit", baselines.BestFit),
-        _policy("random", baselines.Random),
+        without_options("DevicePacking", usable.DevicePacking, weight=TIE_BREAKER_WEIGHT),
+        without_options("packing", usable.Packing, weight=TIE_BREAKER_WEIGHT, enabled_by_default=False),
+        without_options("fragmentation", fragmentation.Fragmentation, enabled_by_default=False),
+        without_options("best-fit", baselines.BestFit, enabled_by_default=False),
+        without_options("random", baselines.Random, enabled_by_default=False),
     ]
-
-
-def _policy(
-    name: str, policy: Callable[[], object], weight: float = 1.0, *, is_enabled: bool = False
-) -> SchedulerPluginRegistration:
-    def check_options(options: Mapping[str, Any]) -> list[str]:
-        return [f"accepts only the options enabled and weight, but got {option}" for option in options]
-
-    def build(options: Mapping[str, Any]) -> object:
-        errors = check_options(options)
-        if errors:
-            raise ValueError(errors[0])
-        return policy()
-
-    return SchedulerPluginRegistration(name, build, weight, is_enabled, check_options)

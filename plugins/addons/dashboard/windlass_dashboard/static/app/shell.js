@@ -11,6 +11,7 @@ import { currentRoute, href, hrefWith, remember } from "./router.js";
 import { pageOf, sectionOf } from "./routes.js";
 import { Scope } from "./scope.js";
 import { THEMES, applyTheme, currentTheme } from "./theme.js";
+import { select } from "../widgets/parts.js";
 
 /** Show the current page, and follow the URL. Returns a function that stops all of it. */
 export async function startShell() {
@@ -117,13 +118,7 @@ function userMenu(shell) {
     "div",
     { class: "user" },
     h("span", { title: `Every request is sent as ${session.user}` }, session.user),
-    h(
-      "select",
-      { "aria-label": "Theme", onchange: ({ target }) => applyTheme(target.value) },
-      THEMES.map((theme) =>
-        h("option", { value: theme, selected: theme === currentTheme() }, theme[0].toUpperCase() + theme.slice(1)),
-      ),
-    ),
+    select("Theme", THEMES, currentTheme(), applyTheme, (theme) => theme[0].toUpperCase() + theme.slice(1)),
     h("button", { class: "wide-only", onclick: () => showShortcuts(shell), "aria-label": "Keyboard shortcuts" }, "?"),
   );
 }

@@ -2,8 +2,6 @@
 
 import { call } from "./gateway.js";
 
-export const MERGE_PATCH = "application/merge-patch+json";
-
 /** Return a path with the parameters that have a value. */
 export function withQuery(path, query = {}) {
   const text = new URLSearchParams(Object.entries(query).filter(([, value]) => value)).toString();
@@ -23,6 +21,10 @@ export function request(
     headers: { Accept: accept ?? "application/json", ...(body !== undefined && { "Content-Type": type }) },
   });
 }
+
+/** Send a merge patch, and return the changed object. Throws ApiError. */
+export const sendPatch = (path, body, query) =>
+  request(path, { method: "PATCH", type: "application/merge-patch+json", body, query });
 
 /** Return whether the user may do something. `id` is a resource such as `pods/exec` or `deployments.apps/scale`. */
 export async function isAllowed(verb, id, { namespace, name } = {}) {

@@ -2,7 +2,7 @@
 
 import { sleep } from "../lib/timing.js";
 import { count } from "../lib/units.js";
-import { MERGE_PATCH, request } from "./api.js";
+import { request, sendPatch } from "./api.js";
 import { condition, isFinished } from "./status.js";
 import { controllerOf } from "./relations.js";
 import { pathOf, resource } from "./resources.js";
@@ -10,11 +10,7 @@ import { pathOf, resource } from "./resources.js";
 const RETRY_MILLISECONDS = 5000;
 
 export function setUnschedulable(name, unschedulable) {
-  return request(pathOf(resource("nodes"), { name }), {
-    method: "PATCH",
-    type: MERGE_PATCH,
-    body: { spec: { unschedulable } },
-  });
+  return sendPatch(pathOf(resource("nodes"), { name }), { spec: { unschedulable } });
 }
 
 /** Return the pods that a drain evicts, and those among them that lose something. */

@@ -5,7 +5,7 @@
 // `base` has a Secret's real values, because a comparison of placeholders would miss a rotated key.
 
 import { isEqual, leavesOf, mergePatch, overwrittenPaths } from "../lib/patch.js";
-import { MERGE_PATCH, request } from "./api.js";
+import { request, sendPatch } from "./api.js";
 import { ApiError, call } from "./gateway.js";
 import { submitManifests } from "./manifests.js";
 import { HIDDEN, desiredState, isSecret, redacted } from "./redaction.js";
@@ -13,6 +13,7 @@ import { pathOf } from "./resources.js";
 
 /** A write is repeated if only the status changed under it, which is frequent during a rollout. */
 const SAVE_ATTEMPTS = 5;
+const STRICT = { fieldValidation: "Strict" };
 
 /**
  * Check a draft, which has `base` and `text`, with a dry run. Throws ApiError, which may have a `hint` and a `line`.
@@ -23,7 +24,7 @@ export async function review(served, { base, text }) {
   checkPatch(patch, base);
   const path = pathOf(served, base.metadata);
   const stored = await request(path);
-  const result = await sendPatch(path, patch, { dryRun: "All" }).catch(async (error) => {
+  const result = await sendPatch(path, patch, { ...STRICT, dryRun: "All" }).catch(async (error) => {
     throw Object.assign(error, await explain(error, base, text));
   });
   const overwritten = overwrittenPaths(asStored(patch, result), base, desiredState(stored));
@@ -50,22 +51,17 @@ export async function save(served, { patch, stored }) {
     if (!isEqual(desiredState(latest), desiredState(stored))) return null;
     const metadata = { ...patch.metadata, resourceVersion: latest.metadata.resourceVersion };
     try {
-      return await sendPatch(path, { ...patch, metadata });
+      return await sendPatch(path, { ...patch, metadata }, STRICT);
     } catch (error) {
       if (error.code !== 409 || attempt === SAVE_ATTEMPTS) throw error;
     }
   }
 }
 
-function sendPatch(path, body, query) {
-  return request(path, { method: "PATCH", type: MERGE_PATCH, body, query: { fieldValidation: "Strict", ...query } });
-}
-
 async function parse(text) {
   try {
     return await call("/yaml", { method: "POST", body: text });
   } catch (error) {
-    if (error.code === 404) throw rejection("To edit objects, upgrade Windlass where `windlass dashboard` runs.");
     const [, line, message] = /^line (\d+)(?:,? column \d+)?: (.*)/s.exec(error.message) ?? [];
     if (!line) throw error;
     const hint = (await submitManifests(text, { dryRun: "All" })).error?.status.hint;

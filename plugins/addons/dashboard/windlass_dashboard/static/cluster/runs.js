@@ -1,6 +1,6 @@
 // The Jobs that `windlass run` submits. The states are those of `windlass runs`.
 
-import { MERGE_PATCH, request } from "./api.js";
+import { request, sendPatch } from "./api.js";
 import { pathOf, resource } from "./resources.js";
 
 export const RUN_LABEL = "windlass.dev/run";
@@ -109,7 +109,7 @@ export async function cancelRun({ metadata }) {
     spec: { completions: 0, parallelism: 0, suspend: false },
   };
   try {
-    await request(path, { method: "PATCH", type: MERGE_PATCH, body });
+    await sendPatch(path, body);
   } catch (error) {
     if (error.code !== 409) throw error;
     await cancelRun(job);

@@ -8,7 +8,7 @@ import { h } from "../lib/dom.js";
 import { sleep, throttled } from "../lib/timing.js";
 import { count } from "../lib/units.js";
 import { clusterPluginsCard } from "../widgets/cluster_plugins.js";
-import { badge, callout, card, chips, facts, heading, link, muted } from "../widgets/parts.js";
+import { badge, callout, card, chips, facts, heading, link, muted, note } from "../widgets/parts.js";
 import { emptyState, errorState, loadingState, pendingState } from "../widgets/states.js";
 
 const REPORTS = "pluginreports.windlass.dev";
@@ -120,7 +120,7 @@ function findingList(findings, reports) {
         Object.entries(values).map(([value, names]) => h("p", value, muted(" on "), where(names))),
       ),
     );
-  return [h("ul", { class: "items" }, findings.map(item)), h("p", { class: "note" }, `Reported by ${processes}.`)];
+  return [h("ul", { class: "items" }, findings.map(item)), note(`Reported by ${processes}.`)];
 }
 
 function pluginList(plugins, { search, opened, toggle }) {

@@ -10,7 +10,7 @@ import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
 import { objectDiff } from "../widgets/code.js";
 import { Editor } from "../widgets/editor.js";
-import { badge, callout, card, checkbox, heading, link, muted, rejectionCallout } from "../widgets/parts.js";
+import { badge, callout, card, checkbox, heading, link, muted, note, rejectionCallout } from "../widgets/parts.js";
 import { loadingState } from "../widgets/states.js";
 
 const LEVELS = { created: "ok", configured: "busy", unchanged: "idle", failed: "bad" };
@@ -157,13 +157,7 @@ function resultCard(result, isDryRun) {
 }
 
 function diff({ action, object, stored }) {
-  if (!object)
-    return h(
-      "p",
-      { class: "note" },
-      "There is no diff, because the object depends on another one that does not exist yet.",
-    );
-  if (action === "configured" && !stored)
-    return h("p", { class: "note" }, "There is no diff, because the current object cannot be read.");
+  if (!object) return note("There is no diff, because the object depends on another one that does not exist yet.");
+  if (action === "configured" && !stored) return note("There is no diff, because the current object cannot be read.");
   return objectDiff(stored, object);
 }

@@ -1,7 +1,7 @@
 // The buttons that change an object. Each asks for confirmation, and is disabled without the permission.
 
 import { objectHref } from "../app/router.js";
-import { MERGE_PATCH, request } from "../cluster/api.js";
+import { request, sendPatch } from "../cluster/api.js";
 import { runNow } from "../cluster/cronjobs.js";
 import { drain, evictionPlan, setUnschedulable } from "../cluster/drain.js";
 import { closedGate } from "../cluster/gates.js";
@@ -39,13 +39,11 @@ export function actionButtons(scope, served, object) {
   ];
 }
 
-const patch = (path, body) => request(path, { method: "PATCH", type: MERGE_PATCH, body });
-
 function scale({ served, object }) {
   const input = h("input", { type: "number", min: 0, step: 1, required: true, value: object.spec.replicas });
   return {
     body: h("label", { class: "field" }, `Replicas (now ${object.spec.replicas})`, input),
-    run: () => patch(pathOf(served, object.metadata, "scale"), { spec: { replicas: input.valueAsNumber } }),
+    run: () => sendPatch(pathOf(served, object.metadata, "scale"), { spec: { replicas: input.valueAsNumber } }),
   };
 }
 
@@ -63,7 +61,7 @@ function restart({ served, object }) {
       h("p", "All of its pods are replaced, according to its update strategy."),
       gate && callout("busy", `The restart waits with its last change: ${gate.reason}`),
     ],
-    run: () => patch(pathOf(served, object.metadata), { spec: { template: { metadata: { annotations } } } }),
+    run: () => sendPatch(pathOf(served, object.metadata), { spec: { template: { metadata: { annotations } } } }),
   };
 }
 

@@ -5,6 +5,7 @@ import { diffLines } from "../lib/diff.js";
 import { h } from "../lib/dom.js";
 import { isEqual, sortedKeys } from "../lib/patch.js";
 import { yamlLines } from "../lib/yaml.js";
+import { note } from "./parts.js";
 
 const KEY = /^([ -]*)([\w./-]+:)( .*|)$/;
 const CHANGES = { "+": "added", "-": "removed", "…": "skipped" };
@@ -19,7 +20,7 @@ export function yamlBlock(lines) {
 
 /** Return the diff of two values as YAML. `before` may be undefined. A different order of keys is no change. */
 export function valueDiff(before, after) {
-  if (isEqual(before, after)) return h("p", { class: "note" }, "There are no differences.");
+  if (isEqual(before, after)) return note("There are no differences.");
   const linesOf = (value) => (value === undefined ? [] : yamlLines(sortedKeys(value)));
   return h(
     "pre",

@@ -76,6 +76,12 @@ export function checkbox(label, isChecked, onChange) {
   return h("label", { class: "check" }, input, label);
 }
 
+/** Return a field to choose one of `values`. `textOf` returns the text of one. */
+export function select(label, values, chosen, onChange, textOf = String) {
+  const option = (value) => h("option", { value, selected: value === chosen }, textOf(value));
+  return h("select", { "aria-label": label, onchange: ({ target }) => onChange(target.value) }, values.map(option));
+}
+
 /** Return the time since a timestamp. It keeps counting. */
 export function age(timestamp) {
   return timestamp

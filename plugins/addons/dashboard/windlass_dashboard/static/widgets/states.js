@@ -2,7 +2,7 @@
 
 import { session } from "../cluster/gateway.js";
 import { h } from "../lib/dom.js";
-import { prose } from "./parts.js";
+import { note, prose } from "./parts.js";
 
 export const loadingState = (text = "Loading…") => h("div", { class: "state loading" }, text);
 
@@ -48,9 +48,7 @@ export function gapsNote(collections) {
     .filter(({ isLoaded }) => !isLoaded)
     .map(({ id, error }) => `${id} (${error.code === 403 ? "not permitted" : error.message})`);
   return [
-    missing.length > 0 && h("p", { class: "note" }, `Not included: ${missing.join(", ")}.`),
-    failed
-      .filter(({ isLoaded }) => isLoaded)
-      .map(({ error }) => h("p", { class: "note" }, `Not updated: ${error.message}`)),
+    missing.length > 0 && note(`Not included: ${missing.join(", ")}.`),
+    failed.filter(({ isLoaded }) => isLoaded).map(({ error }) => note(`Not updated: ${error.message}`)),
   ];
 }

@@ -5,6 +5,7 @@ import { LEVELS, nodeStatus, phaseStatus, podStatus } from "../cluster/status.js
 import { claimsOf, groupServices, selects, servicesOf } from "../cluster/relations.js";
 import { h, svg } from "../lib/dom.js";
 import { count } from "../lib/units.js";
+import { note } from "./parts.js";
 import { gapsNote } from "./states.js";
 
 const INGRESSES = "ingresses.networking.k8s.io";
@@ -70,8 +71,7 @@ export function topology(scope, namespace, pods, service) {
   ];
   return [
     draw([ingressBoxes, serviceBoxes, podBoxes, placeBoxes].filter((column) => column.length > 0)),
-    pods.length > MAX_PODS &&
-      h("p", { class: "note" }, `${MAX_PODS} of ${count(pods.length, "pod")} are shown, unhealthy ones first.`),
+    pods.length > MAX_PODS && note(`${MAX_PODS} of ${count(pods.length, "pod")} are shown, unhealthy ones first.`),
     gapsNote(sources),
   ];
 }
@@ -84,7 +84,7 @@ const addressOf = (service) =>
 const distinct = (names) => [...new Set(names.filter(Boolean))];
 
 function draw(columns) {
-  if (columns.length === 0) return h("p", { class: "note" }, "There are no pods.");
+  if (columns.length === 0) return note("There are no pods.");
   const rows = Math.max(...columns.map(({ length }) => length));
   const boxes = new Map();
   for (const [index, column] of columns.entries()) {

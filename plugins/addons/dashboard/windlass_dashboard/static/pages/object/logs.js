@@ -1,10 +1,9 @@
 // The tab with the merged logs of all pods of a workload, including those that start later.
 
-import { hrefWith } from "../../app/router.js";
 import { podsOfWorkload, templateOf } from "../../cluster/relations.js";
-import { h } from "../../lib/dom.js";
 import { logsPanel } from "../../widgets/logs.js";
 import { emptyState, pendingState } from "../../widgets/states.js";
+import { containerField } from "../pod/containers.js";
 
 const containerNames = ({ spec }) => [...(spec.initContainers ?? []), ...spec.containers].map(({ name }) => name);
 
@@ -16,17 +15,11 @@ export function workloadLogsTab(scope, current) {
     const prefix = (name) => (names.length > 1 ? `${pod.metadata.name}/${name}` : pod.metadata.name);
     return names.map((container) => ({ pod, container, prefix: prefix(container) }));
   };
+  const declared = containerNames(templateOf(current()));
   return logsPanel(scope, {
     sources: () => pods().flatMap(sourcesOf),
-    field: containerField(containerNames(templateOf(current())), chosen),
+    field: declared.length > 1 || chosen ? containerField([...new Set(["", ...declared, chosen])], chosen) : null,
     name: current().metadata.name,
     placeholder: () => pendingState(...collections) ?? (pods().length === 0 ? emptyState("There are no pods.") : null),
   });
-}
-
-function containerField(names, chosen) {
-  if (names.length === 1 && !chosen) return null;
-  const onchange = ({ target }) => (location.hash = hrefWith({ container: target.value }));
-  const option = (name) => h("option", { value: name, selected: name === chosen }, name || "All containers");
-  return h("select", { "aria-label": "Container", onchange }, [...new Set(["", ...names, chosen])].map(option));
 }

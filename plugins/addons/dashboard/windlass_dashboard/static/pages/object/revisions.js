@@ -8,7 +8,7 @@ import { REVISION_RESOURCES, hostPathsOf, revisionsOf, rollBack } from "../../cl
 import { h } from "../../lib/dom.js";
 import { valueDiff } from "../../widgets/code.js";
 import { confirmAction } from "../../widgets/dialog.js";
-import { age, badge, callout, card, link, muted } from "../../widgets/parts.js";
+import { age, badge, callout, card, link, muted, select } from "../../widgets/parts.js";
 import { emptyState, lacks, pendingState } from "../../widgets/states.js";
 
 export function revisionsTab(scope, current) {
@@ -53,19 +53,11 @@ function comparison(revisions, chosen, choose) {
   const named = (side) => revisions.find(({ number }) => String(number) === chosen[side]);
   const from = named("from") ?? revisions[1];
   const to = named("to") ?? revisions[0];
-  const field = (label, side, selected) =>
-    h(
-      "label",
-      { class: "check" },
-      label,
-      h(
-        "select",
-        { "aria-label": label, onchange: ({ target }) => choose(side, target.value) },
-        revisions.map((revision) =>
-          h("option", { value: revision.number, selected: revision === selected }, `Revision ${revision.number}`),
-        ),
-      ),
-    );
+  const numbers = revisions.map(({ number }) => number);
+  const field = (label, side, { number }) => {
+    const choice = select(label, numbers, number, (value) => choose(side, value), (value) => `Revision ${value}`);
+    return h("label", { class: "check" }, label, choice);
+  };
   return card(
     "Compare",
     h("div", { class: "toolbar" }, field("From", "from", from), field("To", "to", to)),

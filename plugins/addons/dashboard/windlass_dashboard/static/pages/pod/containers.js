@@ -2,7 +2,7 @@
 
 import { hrefWith } from "../../app/router.js";
 import { containerStatuses } from "../../cluster/status.js";
-import { h } from "../../lib/dom.js";
+import { select } from "../../widgets/parts.js";
 
 /**
  * Return the container that the URL names, or else the pod's default, with its live status and a field to choose
@@ -15,17 +15,18 @@ export function chosenContainer(scope, current) {
   );
   const wanted = [scope.query.container, metadata.annotations?.["kubectl.kubernetes.io/default-container"]];
   const name = wanted.find((candidate) => names.includes(candidate)) ?? names[0];
-  const onchange = ({ target }) => (location.hash = hrefWith({ container: target.value }));
   return {
     name,
     status: () =>
       [...containerStatuses(current()), ...(current().status?.ephemeralContainerStatuses ?? [])].find(
         (candidate) => candidate.name === name,
       ),
-    field: h(
-      "select",
-      { "aria-label": "Container", onchange },
-      names.map((candidate) => h("option", { selected: candidate === name }, candidate)),
-    ),
+    field: containerField(names, name),
   };
+}
+
+/** Return a field that keeps the chosen container in the URL. The name "" stands for all. */
+export function containerField(names, chosen) {
+  const show = (container) => (location.hash = hrefWith({ container }));
+  return select("Container", names, chosen, show, (name) => name || "All containers");
 }

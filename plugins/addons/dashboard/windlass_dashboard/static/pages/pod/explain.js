@@ -4,7 +4,7 @@ import { objectHref } from "../../app/router.js";
 import { call } from "../../cluster/gateway.js";
 import { condition } from "../../cluster/status.js";
 import { h } from "../../lib/dom.js";
-import { badge, card, grid, link, muted } from "../../widgets/parts.js";
+import { badge, card, grid, link, muted, note } from "../../widgets/parts.js";
 import { errorState, forbiddenState, lacks, loadingState } from "../../widgets/states.js";
 
 const READ_BY_SCHEDULER = [
@@ -112,11 +112,7 @@ function filtersCard(nodes, chosen) {
   return card(
     "Filters",
     grid(["Node", "Result", ...plugins], nodes.map(row)),
-    h(
-      "p",
-      { class: "note" },
-      plugins.length > 0 ? "Filters that reject no node are not shown." : "Every node passes every filter.",
-    ),
+    note(plugins.length > 0 ? "Filters that reject no node are not shown." : "Every node passes every filter."),
   );
 }
 
@@ -137,10 +133,6 @@ function scoresCard(nodes, chosen) {
   return card(
     "Scores",
     grid(["Node", "Total", ...plugins], nodes.map(row)),
-    h(
-      "p",
-      { class: "note" },
-      "Weighted scores as of now; the highest total wins. The plugins that differ most come first.",
-    ),
+    note("Weighted scores as of now; the highest total wins. The plugins that differ most come first."),
   );
 }

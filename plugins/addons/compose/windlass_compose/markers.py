@@ -4,7 +4,7 @@ docs/reference/api.md describes those that users set or read.
 """
 
 from windlass import ObjView
-from windlass.objects import labels_of
+from windlass.objects import annotations_of, labels_of
 
 PROJECT_LABEL = "compose.windlass.dev/project"
 SERVICE_LABEL = "compose.windlass.dev/service"
@@ -208,3 +208,8 @@ def services_of(obj: ObjView) -> list[str]:
     labels = labels_of(obj)
     guests = sorted(key.removeprefix(GUEST_PREFIX) for key in labels if key.startswith(GUEST_PREFIX))
     return [labels[SERVICE_LABEL], *guests] if SERVICE_LABEL in labels else []
+
+
+def template_revision(workload: ObjView) -> str:
+    """Return the revision of a workload's pod template, or ''."""
+    return annotations_of(workload["spec"]["template"]).get(REVISION, "")

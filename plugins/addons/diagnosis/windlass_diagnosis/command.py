@@ -89,9 +89,7 @@ def _request(scope: Scope, namespace: str, **subject: str) -> Obj:
     except (ForbiddenError, NotFoundError) as error:
         if error.details.name:  # it is about the object, not about the route
             raise
-        raise WindlassError(
-            "the API server offers no diagnosis: it needs a newer Windlass, with the plugin windlass-diagnosis"
-        ) from error
+        raise WindlassError("the API server offers no diagnosis: it needs the plugin windlass-diagnosis") from error
 
 
 def _show(diagnosis: Obj, subject: str, namespace: str) -> None:

@@ -76,8 +76,7 @@ def _needing_the_plugin() -> Iterator[None]:
     except (ForbiddenError, NotFoundError) as error:
         if error.details.name:  # it is about a permission or a pod, not about the route
             raise
-        message = "the API server keeps no history: it needs a newer Windlass, with the plugin windlass-history"
-        raise WindlassError(message) from error
+        raise WindlassError("the API server keeps no history: it needs the plugin windlass-history") from error
 
 
 def _read(scope: Scope, path: str, params: Mapping[str, str]) -> Obj:

@@ -7,10 +7,11 @@ from contextlib import ExitStack
 from windlass import ConflictError, ControllerContext, NotFoundError, Obj, WindlassError
 from windlass.aio import wait_event
 from windlass.logs import get_logger
+from windlass.objects import is_terminal
 from windlass_pools.caches import Caches, node_of
 from windlass_pools.calls import ProviderCalls, Registrations
 from windlass_pools.demand import Demand, Work, lacks_capacity
-from windlass_pools.holds import has_ended, is_daemon
+from windlass_pools.holds import is_daemon
 from windlass_pools.machines import Phase
 from windlass_pools.models import Models
 from windlass_pools.names import POOLS
@@ -88,7 +89,7 @@ class PoolController:
 
     def _on_pod(self, _event: str, old: Obj | None, new: Obj | None) -> None:
         """Note a pod that waits or has waited, and one that comes to a machine or leaves it."""
-        before, after = (node_of(pod) if pod and not has_ended(pod) else None for pod in (old, new))
+        before, after = (node_of(pod) if pod and not is_terminal(pod) else None for pod in (old, new))
         if "" in (before, after):
             self._changed.set()
         if before != after and not is_daemon(new or old or {}):

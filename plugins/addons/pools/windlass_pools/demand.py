@@ -9,11 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_terminal, labels_of
 from windlass_kinds.objects.pods import pod_requests, resource_amount
 from windlass_kinds.objects.workloads import ADMITTED
 from windlass_pools.caches import Caches, condition_of
-from windlass_pools.holds import has_ended, is_daemon
+from windlass_pools.holds import is_daemon
 from windlass_pools.models import Models
 
 QUEUE_LABEL = "windlass.dev/queue"
@@ -79,7 +79,7 @@ class Demand:
     def _of_jobs(self, models: Models) -> Iterator[Work]:
         for job in self.jobs:
             model = models.of(job)
-            placed = [pod for pod in self._caches.pods_of(job) if pod["spec"].get("nodeName") and not has_ended(pod)]
+            placed = [pod for pod in self._caches.pods_of(job) if pod["spec"].get("nodeName") and not is_terminal(pod)]
             missing = _size_of(job) - len(placed)
             if model is None or missing <= 0:
                 continue
@@ -138,7 +138,7 @@ def _queue_reason(condition: ObjView) -> str:
 
 
 def _lacks_node(pod: ObjView) -> bool:
-    if is_being_deleted(pod) or has_ended(pod) or is_daemon(pod):
+    if is_being_deleted(pod) or is_terminal(pod) or is_daemon(pod):
         return False
     condition = condition_of(pod, "PodScheduled")
     return condition.get("reason") == "Unschedulable" or _queue_reason(condition) in CAPACITY_REASONS

@@ -8,10 +8,11 @@ from typing import NamedTuple
 from windlass import ControllerContext, NotFoundError, Obj, Resource
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.client import Client, list_pages
+from windlass.objects import is_ready
 from windlass_cli.draining import drain_node
 from windlass_pools.caches import Caches
 from windlass_pools.holds import Contents
-from windlass_pools.nodes import is_cordoned, is_ready
+from windlass_pools.nodes import is_cordoned
 
 UNCORDONED = "its Node was uncordoned"
 BINDING_SECONDS = 2.0

@@ -4,11 +4,20 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_condition_true, labels_of
+from windlass.objects import (
+    annotations_of,
+    get_controller_of,
+    is_being_deleted,
+    is_condition_true,
+    is_ready,
+    is_terminal,
+    key_of,
+    labels_of,
+)
 from windlass_kinds.objects.volumes import awaited_uploads, claim_ref, claims_of, fits_node, node_terms, unsent_writes
 from windlass_kinds.objects.workloads import covers
 from windlass_pools.names import KEEP_ANNOTATION
-from windlass_pools.nodes import CORDON, HOSTNAME, is_cordoned, is_ready, is_tolerated
+from windlass_pools.nodes import CORDON, HOSTNAME, is_cordoned, is_tolerated
 
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 MIRROR = "kubernetes.io/config.mirror"
@@ -18,19 +27,9 @@ RUN_FETCHED = "windlass.dev/run-fetched"
 RUN_KEEP = "windlass.dev/run-keep"
 
 
-def has_ended(pod: ObjView) -> bool:
-    """Return whether a pod no longer uses its node."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
 def is_daemon(pod: ObjView) -> bool:
     """Return whether a pod exists only because its node does."""
     return (get_controller_of(pod) or {}).get("kind") == "DaemonSet" or MIRROR in annotations_of(pod)
-
-
-def key_of(obj: ObjView) -> str:
-    """Return `NAMESPACE/NAME` of an object."""
-    return f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
 
 
 def local_volumes(name: str, node: ObjView | None, volumes: Iterable[Obj]) -> Iterator[Obj]:
@@ -80,7 +79,7 @@ class Contents:
 
     def workload(self) -> list[Obj]:
         """Return the pods that would need another node."""
-        return [pod for pod in self.pods if not (is_daemon(pod) or has_ended(pod) or is_being_deleted(pod))]
+        return [pod for pod in self.pods if not (is_daemon(pod) or is_terminal(pod) or is_being_deleted(pod))]
 
     def fetched_claims(self) -> list[Obj]:
         """Return the claims of finished runs on this machine, whose submitters have all their files."""
@@ -107,7 +106,7 @@ class Contents:
     def _pod_hold(self, pod: ObjView) -> str:
         if awaited_uploads(pod):
             return "waits for its files to be uploaded"
-        if is_daemon(pod) or has_ended(pod):
+        if is_daemon(pod) or is_terminal(pod):
             return ""
         if is_being_deleted(pod):
             # On a node that is down, a pod terminates for ever. That node cannot report what it has not uploaded.

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from windlass import Obj, ObjView
-from windlass.objects import int_value, is_condition_true, is_extended, labels_of
+from windlass.objects import int_value, is_extended, is_ready, labels_of
 from windlass.plugin.interfaces.cluster_view import Taint, Toleration
 from windlass_kinds.objects.volumes import PROVISIONER_NODE
 from windlass_pools.names import POOL_LABEL
@@ -13,11 +13,6 @@ CORDON = "node.kubernetes.io/unschedulable"
 USUAL_LABELS = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64", "windlass.dev/unpack-volumes": "true"}
 """Every agent sets these. The values apply while the cluster has no node to copy them from."""
 USUAL_RESOURCES = {"pods": "110", "ephemeral-storage": "10Gi"}
-
-
-def is_ready(node: ObjView | None) -> bool:
-    """Return whether a Node exists and its agent reports that it is ready."""
-    return node is not None and is_condition_true((node.get("status") or {}).get("conditions"), "Ready")
 
 
 def is_cordoned(node: ObjView | None) -> bool:

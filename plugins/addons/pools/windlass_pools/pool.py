@@ -21,7 +21,7 @@ from windlass import ApiError, ControllerContext, NotFoundError, Obj
 from windlass.aio import within
 from windlass.apis.resources import NODES
 from windlass.clock import Ages, rfc3339
-from windlass.objects import is_being_deleted, labels_of, set_condition
+from windlass.objects import is_being_deleted, is_ready, labels_of, set_condition
 from windlass_cluster.join_tokens import create_join_token, delete_join_token
 from windlass_pools import nodes
 from windlass_pools.caches import Caches
@@ -204,7 +204,7 @@ class Pool:
         self._take_creation(machine)
         if machine["phase"] == Phase.DELETING:
             await self._advance_deleting(machine)
-        elif self._is_absent(machine) and not nodes.is_ready(node):
+        elif self._is_absent(machine) and not is_ready(node):
             await self._drop_vanished(machine)
         elif machine["phase"] == Phase.DRAINING:
             await self._advance_draining(machine)
@@ -278,7 +278,7 @@ class Pool:
 
     def why_unreachable(self, machine: Obj) -> str:
         """Return why the provider could not delete a machine that runs, or ''. Its entry would be lost."""
-        if machine["name"] in self._listed_names() or not nodes.is_ready(self._node(machine)):
+        if machine["name"] in self._listed_names() or not is_ready(self._node(machine)):
             return ""
         return UNLISTED if self._is_absent(machine) else "the pool waits for the provider's list"
 

@@ -5,10 +5,10 @@ from functools import partial
 
 from windlass import Clock, Obj
 from windlass.clock import rfc3339
-from windlass.objects import cpu_millis, int_value, is_extended
+from windlass.objects import cpu_millis, int_value, is_extended, is_ready, is_terminal
 from windlass_pools import nodes
 from windlass_pools.caches import Caches
-from windlass_pools.holds import has_ended, is_daemon
+from windlass_pools.holds import is_daemon
 from windlass_pools.machines import IDLE, Phase, shape_of
 from windlass_pools.mismatches import difference
 from windlass_pools.planning import Offer, Plan, Planner, Wait
@@ -107,7 +107,7 @@ class Scaling:
             node = self._caches.nodes.get("", name)
             is_usable = not (nodes.is_cordoned(node) or nodes.unfinished_start(node, self.pool.spec))
             if node and is_usable and machine.get("shape") == shape:
-                daemons = [pod for pod in self._caches.pods_on(name) if is_daemon(pod) and not has_ended(pod)]
+                daemons = [pod for pod in self._caches.pods_on(name) if is_daemon(pod) and not is_terminal(pod)]
                 empty[name] = int_value(node["status"]["allocatable"]["pods"]) - len(daemons)
         return empty
 
@@ -170,11 +170,11 @@ class Scaling:
         return bool(self.pool.age(machine["idleSince"]) >= seconds)
 
     def _is_ready(self, machine: Obj) -> bool:
-        return nodes.is_ready(self._caches.nodes.get("", machine["name"]))
+        return is_ready(self._caches.nodes.get("", machine["name"]))
 
     def _cost_of_removal(self, machine: Obj) -> tuple[bool, int, bool, str]:
         """Broken and empty machines go first, then those that are idle already, then the oldest."""
-        pods = [pod for pod in self._caches.pods_on(machine["name"]) if not (is_daemon(pod) or has_ended(pod))]
+        pods = [pod for pod in self._caches.pods_on(machine["name"]) if not (is_daemon(pod) or is_terminal(pod))]
         return self._is_ready(machine), len(pods), "idleSince" not in machine, machine["created"]
 
 

@@ -9,9 +9,8 @@ from contextlib import suppress
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS
 from windlass.client import KeyedLoop, split_key
-from windlass.objects import annotations_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_compose.markers import REVISION
+from windlass_compose.markers import REVISION, template_revision
 
 RESOURCES = {"Deployment": DEPLOYMENTS, "DaemonSet": DAEMONSETS}
 
@@ -40,13 +39,9 @@ def _merged(first: Obj, second: Obj) -> Obj:
     return {key: _merged(first.get(key, {}), second.get(key, {})) for key in first | second}
 
 
-def _revision(workload: Obj) -> str:
-    return annotations_of(workload["spec"]["template"]).get(REVISION, "")
-
-
 def _key_if_ours(workload: Obj) -> list[str]:
     key = "{kind}:{metadata[namespace]}/{metadata[name]}".format_map(workload)
-    return [key] if _revision(workload) else []
+    return [key] if template_revision(workload) else []
 
 
 class UndoController:
@@ -71,11 +66,11 @@ class UndoController:
         cached = self._informers[kind].get(namespace, name)
         if cached is None:
             self._checked.pop(key, None)
-        elif self._checked.get(key) != _revision(cached):
+        elif self._checked.get(key) != template_revision(cached):
             with suppress(NotFoundError):
                 metadata = (await self._client.get(RESOURCES[kind], name, namespace))["metadata"]
                 entries = returned_fields(metadata.get("managedFields") or [])
                 if entries:
                     patch = {"metadata": {"resourceVersion": metadata["resourceVersion"], "managedFields": entries}}
                     await self._client.patch(RESOURCES[kind], name, patch, namespace)
-            self._checked[key] = _revision(cached)
+            self._checked[key] = template_revision(cached)

@@ -4,8 +4,7 @@ import posixpath
 from collections.abc import Iterator, Sequence
 
 from windlass import Obj
-from windlass.objects import annotations_of
-from windlass_compose.markers import IMAGE_IDS, IMAGE_PREFIX, REVISION, services_of
+from windlass_compose.markers import IMAGE_IDS, IMAGE_PREFIX, services_of, template_revision
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.storage.identity import anonymous_claim_name
 
@@ -63,7 +62,7 @@ def _targets(draft: Draft, visited: set[str]) -> Iterator[str]:
 def record_images(project: Project, workloads: Sequence[Obj]) -> None:
     """Record the facts on the workloads, and protect data that only a running container has."""
     new = {service: workload for workload in workloads for service in services_of(workload)}
-    revisions = {_revision(workload) for workload in project.facts.deployed.workloads}
+    revisions = {template_revision(workload) for workload in project.facts.deployed.workloads}
     for draft in project.drafts.values():
         image = project.facts.images.get(draft.name)
         workload = new.get(draft.object_name)
@@ -77,11 +76,7 @@ def record_images(project: Project, workloads: Sequence[Obj]) -> None:
             f"copy out what you need with `windlass compose cp`, and apply with `-O renew-anon-volumes={draft.name}` "
             "to get an empty volume that lasts"
         )
-        if draft.is_one_off or (_revision(workload) in revisions and not image.is_pinned):
+        if draft.is_one_off or (template_revision(workload) in revisions and not image.is_pinned):
             draft.warn("image", f"{problem}, so a restart loses it; {advice}")
         else:
             draft.reject("image", f"{problem}, which this apply would lose; {advice}")
-
-
-def _revision(workload: Obj) -> str:
-    return annotations_of(workload["spec"]["template"]).get(REVISION, "")

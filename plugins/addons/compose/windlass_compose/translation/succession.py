@@ -13,6 +13,7 @@ from windlass_compose.markers import (
     REVISION,
     SERVICE_LABEL,
     services_of,
+    template_revision,
 )
 from windlass_compose.rollouts.pods import has_failed, is_current, number_of
 from windlass_compose.translation.drafts import Draft
@@ -34,7 +35,7 @@ def predecessors(draft: Draft, kind: str) -> list[Obj]:
 def revision_of(workload: Obj) -> str:
     """Return the revision that a workload runs. A Job that `completed_job` has kept stands for a later one."""
     kept = annotations_of(workload).get(REVISION) if workload["kind"] == "Job" else None
-    return kept or annotations_of(workload["spec"]["template"]).get(REVISION, "")
+    return kept or template_revision(workload)
 
 
 def completed_job(draft: Draft, template: Obj, revision: str) -> Obj | None:

@@ -217,10 +217,7 @@ def write_bundle(
 
 def sha256_of(file: IO[bytes]) -> str:
     """Return the hash of the rest of a file."""
-    digest = hashlib.sha256()
-    while piece := file.read(1 << 20):
-        digest.update(piece)
-    return digest.hexdigest()
+    return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]  # every binary file has readinto
 
 
 @contextmanager

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Sequence
 
 from windlass import DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.registration import hook, kinds_hook
 
-# ruff: noqa: PLC0415 - only the API server pays for these imports
 windlass_requires = ("windlass-kinds",)
 register_kinds = kinds_hook(
     "windlass_kinds.admissionregistration.v1.policy", "windlass_kinds.admissionregistration.v1.mutating_policy"
@@ -14,18 +14,8 @@ register_kinds = kinds_hook(
 register_restore_rules = hook(
     RestoreRules("windlass-admission-policies", keep="windlass_kinds.restoring.policies:keep_admission_policies")
 )
-
-
-def _policies(_config: object) -> object:
-    from windlass_api.policies.enforcement import ValidatingAdmissionPolicies
-
-    return ValidatingAdmissionPolicies()
-
-
-def _mutating_policies(_config: object) -> object:
-    from windlass_api.policies.mutation.policies import MutatingAdmissionPolicies
-
-    return MutatingAdmissionPolicies()
+_policies = builder("windlass_api.policies.enforcement:ValidatingAdmissionPolicies", takes_context=False)
+_mutating_policies = builder("windlass_api.policies.mutation.policies:MutatingAdmissionPolicies", takes_context=False)
 
 
 def _registration(kind: str, factory: Callable[[object], object], description: str) -> DriverRegistration:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from windlass import hookimpl
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.config.cluster_plugins import FILE_VARIABLE
+from windlass.lazy_names import builder
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
     from windlass.client import Client
 
 windlass_hookspec_versions = (1,)
+_build_log = builder("windlass_cluster.rollouts.kinds:RolloutLog", takes_context=False)
 
 
 @hookimpl
@@ -22,12 +24,6 @@ def register_kinds() -> Sequence[KindDefinition]:
     from windlass_cluster.rollouts.kinds import KINDS  # noqa: PLC0415
 
     return KINDS
-
-
-def _build_log(_server: object) -> Any:
-    from windlass_cluster.rollouts.kinds import RolloutLog  # noqa: PLC0415
-
-    return RolloutLog()
 
 
 @hookimpl

@@ -1,17 +1,12 @@
 """Registration of the nftables proxy."""
 
 from collections.abc import Sequence
-from typing import Any
 
-from windlass import DriverRegistration, NodeContext, hookimpl
+from windlass import DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 
 windlass_hookspec_versions = (1,)
-
-
-def _build(_context: NodeContext) -> Any:
-    from windlass_network.nftables.driver import NftablesProxy  # noqa: PLC0415 - pyroute2 is large: only where it runs
-
-    return NftablesProxy()
+_build = builder("windlass_network.nftables.driver:NftablesProxy", takes_context=False)  # pyroute2 is large
 
 
 @hookimpl

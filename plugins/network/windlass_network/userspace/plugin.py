@@ -1,17 +1,12 @@
 """Registration of the userspace proxy."""
 
 from collections.abc import Sequence
-from typing import Any
 
-from windlass import DriverRegistration, NodeContext, hookimpl
+from windlass import DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 
 windlass_hookspec_versions = (1,)
-
-
-def _build(_context: NodeContext) -> Any:
-    from windlass_network.userspace.driver import UserspaceProxy  # noqa: PLC0415 - pyroute2 is large: only where it runs
-
-    return UserspaceProxy()
+_build = builder("windlass_network.userspace.driver:UserspaceProxy", takes_context=False)  # pyroute2 is large
 
 
 @hookimpl

@@ -5,10 +5,13 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
+from windlass import DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.interfaces.restore import Restore, RestoreRules
 
 windlass_hookspec_versions = (1,)
+_build = builder("windlass_runtime.docker.driver:build")  # the Docker SDK is large
+_prerequisites = builder("windlass_runtime.docker.prerequisites:build")  # only commands need it
 
 
 class DockerSchema(Schema):
@@ -39,22 +42,10 @@ class DockerSchema(Schema):
     )
 
 
-def _build(context: NodeContext) -> Any:
-    from windlass_runtime.docker.driver import build  # noqa: PLC0415 - the Docker SDK is large: only where it runs
-
-    return build(context)
-
-
 @hookimpl
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Register the Docker runtime."""
     return [DriverRegistration("docker", _build, "Containers on a local Docker daemon")]
-
-
-def _prerequisites(context: PrerequisitesContext) -> Any:
-    from windlass_runtime.docker.prerequisites import build  # noqa: PLC0415 - only commands need it
-
-    return build(context)
 
 
 @hookimpl

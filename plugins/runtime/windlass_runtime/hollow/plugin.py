@@ -5,11 +5,13 @@ from typing import Any
 
 from marshmallow import Schema, fields
 
-from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
+from windlass import DriverRegistration, PrerequisitesContext, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Prerequisites
 
 windlass_hookspec_versions = (1,)
+_build = builder("windlass_runtime.hollow.driver:build")
 
 
 class FaultSchema(Schema):
@@ -50,12 +52,6 @@ class HollowSchema(Schema):
     image_user = fields.String(
         metadata={"description": "User of every image. `0` makes `runAsNonRoot` fail.", "default": "`65532`"}
     )
-
-
-def _build(context: NodeContext) -> Any:
-    from windlass_runtime.hollow.driver import build  # noqa: PLC0415 - only where it runs
-
-    return build(context)
 
 
 @hookimpl

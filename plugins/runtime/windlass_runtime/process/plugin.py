@@ -6,12 +6,14 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
+from windlass import DriverRegistration, PrerequisitesContext, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass_runtime.machine_faults import check_executable
 
 windlass_hookspec_versions = (1,)
+_build = builder("windlass_runtime.process.driver:build")
 
 
 class ProcessSchema(Schema):
@@ -49,12 +51,6 @@ class ProcessSchema(Schema):
             "default": "`60`",
         },
     )
-
-
-def _build(context: NodeContext) -> Any:
-    from windlass_runtime.process.driver import build  # noqa: PLC0415 - only where it runs
-
-    return build(context)
 
 
 @hookimpl

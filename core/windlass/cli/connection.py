@@ -84,11 +84,8 @@ def _run_in_loop[T](work: Callable[[Client], Awaitable[T]], create_transport: Ca
     from windlass.client.client import Client  # noqa: PLC0415
 
     async def with_client() -> T:
-        client = Client(create_transport())
-        try:
+        async with Client(create_transport()) as client:
             return await work(client)
-        finally:
-            await client.close()
 
     if not _is_in_event_loop():
         return asyncio.run(with_client())

@@ -10,7 +10,7 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from io import BytesIO
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypedDict, Unpack, overload
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Self, TypedDict, Unpack, overload
 
 import orjson
 
@@ -93,6 +93,12 @@ class Client:
     async def close(self) -> None:
         """Close the transport's connections."""
         await self.transport.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_exception: object) -> None:
+        await self.close()
 
     # The overloads for an untyped `Resource` come first: mypy rejects `functools.partial` of the generic ones alone.
 

@@ -101,8 +101,7 @@ def _manifest_for_processes(node: str) -> bytes:
 
 
 async def _deploy(cluster: Cluster, data_dir: DataDir, manifest: bytes, *, as_processes: bool) -> None:
-    client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
-    try:
+    async with Client(load_kubeconfig(data_dir.kubeconfig("admin"))) as client:
         results = await apply_manifests(client, {MANIFEST.name: manifest}, namespace="default", force=True)
         raise_for_failures(results)
         await wait_until_ready(client, results, timeout_seconds=ROLLOUT_SECONDS, report=click.echo)
@@ -112,8 +111,6 @@ async def _deploy(cluster: Cluster, data_dir: DataDir, manifest: bytes, *, as_pr
             click.echo(await _responses(client, _query_container), nl=False)
         else:
             click.echo("The pods of this cluster have no network, so they are not queried")
-    finally:
-        await client.close()
 
 
 async def _responses(client: Client, query: Callable[[Obj], str]) -> str:

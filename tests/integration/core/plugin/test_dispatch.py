@@ -109,11 +109,8 @@ async def list_as(cluster, user, resource):
     certificate, key = authority.issue(user, CertificateRequest(user, ("editors",)))
     path = directory / f"{user}.kubeconfig"
     write_kubeconfig(path, server=cluster.server, ca=authority.certificate_path, certificate=certificate, key=key)
-    client = Client(load_kubeconfig(path))
-    try:
+    async with Client(load_kubeconfig(path)) as client:
         return await client.list(resource, "default")
-    finally:
-        await client.close()
 
 
 def listable(role):

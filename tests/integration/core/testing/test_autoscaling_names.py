@@ -72,11 +72,8 @@ def test_a_token_authenticates_until_it_is_deleted(cluster):
     assert (token.identifier, token.command[:3]) == ("abc123", ("windlass", "join", cluster.server))
 
     async def use(_client):
-        client = Client(HttpTransport(cluster.server, unverified_context(), token.value))
-        try:
+        async with Client(HttpTransport(cluster.server, unverified_context(), token.value)) as client:
             return await client.get(SECRETS, "network-settings-abc123", "kube-system")
-        finally:
-            await client.close()
 
     assert cluster.server in cluster.get("configmaps", "cluster-info", "kube-public")["data"]["kubeconfig"]
     with pytest.raises(NotFoundError):

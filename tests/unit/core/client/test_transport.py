@@ -100,14 +100,11 @@ async def server():
 
 async def test_http_sends_the_token_and_streams_lines(server):
     transport = HttpTransport(server, token="t0")
-    client = Client(transport)
-    try:
+    async with Client(transport) as client:
         answer = await client.raw("GET", "/get", params={"a": "x y"})
         assert json.loads(answer.body) == {"token": "Bearer t0", "q": {"a": "x y"}}
         events = [event.type async for event in client.watch(PODS)]
         assert events == ["ADDED", "BOOKMARK"]
-    finally:
-        await client.close()
 
 
 async def test_requests_are_counted_by_their_outcome(server):

@@ -165,11 +165,8 @@ def _list(repository: Repository, *, ignore_unreadable: bool) -> Sequence[Snapsh
 
 
 async def _limit_egress(data_dir: DataDir, limit: EgressLimit | None) -> None:
-    client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
-    try:
+    async with Client(load_kubeconfig(data_dir.kubeconfig("admin"))) as client:
         await apply_limit(client, limit)
-    finally:
-        await client.close()
 
 
 async def _complete(
@@ -181,8 +178,7 @@ async def _complete(
     from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415
     from windlass_backups.commands.restored_workloads import follow_workloads, restore_images  # noqa: PLC0415
 
-    client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
-    try:
+    async with Client(load_kubeconfig(data_dir.kubeconfig("admin"))) as client:
         has_images = await restore_images(client, repository, data_dir.root)
         waiting, lost = await follow_claims(client, idle_seconds)
         has_volumes = is_drill or await check_kept_claims(client, idle_seconds)
@@ -193,8 +189,6 @@ async def _complete(
             click.echo(f"the drill keeps running. To remove it, run {_purge_command(data_dir)}")
         elif (await read_writer(client)).standby:
             click.echo(f"warning: {EXPLANATIONS[STANDBY]}, or restore with --take-over", err=True)
-    finally:
-        await client.close()
     if waiting:
         raise BackupError(
             f"the cluster runs, and goes on restoring these claims when it can: {', '.join(waiting)}. "

@@ -134,8 +134,7 @@ class Adder:
 
     async def _wait_until_ready(self, machine: Candidate, node: str) -> None:
         deadline = time.monotonic() + self.timeout_seconds
-        client = Client(load_kubeconfig(self.kubeconfig))
-        try:
+        async with Client(load_kubeconfig(self.kubeconfig)) as client:
             state = await _read_state(client, node)
             if state:
                 machine.show(f"waiting for the Node {node}")
@@ -144,8 +143,6 @@ class Adder:
                     raise MachineError(f"it has joined, but {state}; see `windlass why node/{node}`")
                 await asyncio.sleep(POLL_SECONDS)
                 state = await _read_state(client, node)
-        finally:
-            await client.close()
 
 
 async def _read_state(client: Client, node: str) -> str:

@@ -1,5 +1,6 @@
 """How `restore-cluster` ends."""
 
+from contextlib import nullcontext
 from unittest.mock import AsyncMock
 
 import pytest
@@ -72,7 +73,7 @@ def restore_again(monkeypatch, tmp_path):
         run.client.get.return_value = {"metadata": {"annotations": {EGRESS: egress}}}
         monkeypatch.setattr(restore_cluster, "_windlass", lambda *_, **__: None)
         monkeypatch.setattr(restore_cluster, "load_kubeconfig", lambda _path: None)
-        monkeypatch.setattr(restore_cluster, "Client", lambda _transport: run.client)
+        monkeypatch.setattr(restore_cluster, "Client", lambda _transport: nullcontext(run.client))
         monkeypatch.setattr(restore_cluster, "read_writer", AsyncMock(return_value=Writer("uid")))
         monkeypatch.setattr(restored_workloads, "restore_images", AsyncMock(return_value=has_images))
         monkeypatch.setattr(restored_claims, "follow_claims", AsyncMock(return_value=claims))

@@ -41,11 +41,8 @@ class Member(Lab):
 
     def call(self, work):
         async def as_member(_administrator):
-            client = Client(load_kubeconfig(self.kubeconfig))
-            try:
+            async with Client(load_kubeconfig(self.kubeconfig)) as client:
                 return await work(client)
-            finally:
-                await client.close()
 
         return self.cluster.run(as_member)
 

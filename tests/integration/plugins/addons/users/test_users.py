@@ -53,11 +53,8 @@ def run(cluster):
 
 def call(name, work):
     async def with_client():
-        client = Client(load_kubeconfig(f"{name}.kubeconfig"))
-        try:
+        async with Client(load_kubeconfig(f"{name}.kubeconfig")) as client:
             return await work(client)
-        finally:
-            await client.close()
 
     return asyncio.run(with_client())
 

@@ -1,5 +1,6 @@
 """How `restore-cluster` checks the remote volumes that it has kept."""
 
+from contextlib import nullcontext
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -35,7 +36,6 @@ class Cluster:
         self.check_status = {}
         self.created = []
         self.deleted = []
-        self.close = AsyncMock()
 
     async def list(self, resource, *_, **_options):
         listed = {
@@ -137,7 +137,7 @@ async def test_volume_of_the_original_is_never_mounted(cluster):
 async def test_restore_is_incomplete_without_an_unused_claim_and_a_drill_mounts_none(cluster, monkeypatch, is_drill):
     cluster.mount_error = error_of_driver(has_marker=False)
     monkeypatch.setattr(restore_cluster, "load_kubeconfig", lambda _path: None)
-    monkeypatch.setattr(restore_cluster, "Client", lambda _transport: cluster)
+    monkeypatch.setattr(restore_cluster, "Client", lambda _transport: nullcontext(cluster))
     monkeypatch.setattr(restore_cluster, "read_writer", AsyncMock(return_value=Writer("uid")))
     monkeypatch.setattr(restored_workloads, "restore_images", AsyncMock(return_value=True))
     monkeypatch.setattr(restored_claims, "follow_claims", AsyncMock(return_value=([], [])))

@@ -2,7 +2,6 @@
 
 import json
 import os
-import socket
 import subprocess
 from contextlib import contextmanager
 from dataclasses import replace
@@ -13,7 +12,7 @@ import pytest
 from tests.apps.guide import ROOT
 from tests.support.restic import describe_tree, fill
 from tests.support.trust import IS_CA, issue
-from tests.support.waiting import wait_until
+from tests.support.waiting import is_listening, wait_until
 from windlass.testing.ports import free_port
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.repository import Repository
@@ -25,13 +24,9 @@ S3_KEYS = {"AWS_ACCESS_KEY_ID": "windlass-key-id", "AWS_SECRET_ACCESS_KEY": "win
 
 @contextmanager
 def serving(port, *command):
-    def is_listening():
-        with socket.socket() as client:
-            return client.connect_ex(("127.0.0.1", port)) == 0
-
     with subprocess.Popen(list(map(str, command))) as server:
         try:
-            wait_until(is_listening, 120)
+            wait_until(lambda: is_listening(port), 120)
             yield
         finally:
             server.kill()

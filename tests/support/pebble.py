@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import socket
 import ssl
 import subprocess
 from contextlib import ExitStack, contextmanager
@@ -12,7 +11,7 @@ from pathlib import Path
 from urllib.request import HTTPSHandler, ProxyHandler, build_opener
 
 from tests.support.ingresses import make_secret
-from tests.support.waiting import wait_until
+from tests.support.waiting import is_listening, wait_until
 from windlass.testing.ports import free_ports
 
 
@@ -65,10 +64,5 @@ def run_pebble(folder, http_port, *, address="127.0.0.1", validity_seconds=90 * 
         for command in (resolver, authority):
             process = stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
             stack.callback(process.kill)
-        wait_until(lambda: all(map(_is_listening, (port, management, dns))), details=(folder / "pebble.log").read_text)
+        wait_until(lambda: all(map(is_listening, (port, management, dns))), details=(folder / "pebble.log").read_text)
         yield Pebble(f"https://localhost:{port}/dir", folder / "tls.crt", f"https://localhost:{management}")
-
-
-def _is_listening(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0

@@ -1,6 +1,7 @@
 """Images for the cluster's registry, and API servers that share a store but not a disk."""
 
 import gzip
+import json
 import shutil
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
@@ -79,3 +80,7 @@ async def control_plane(cluster_dir, name, **config):
         own_files = shutil.ignore_patterns("*backup-home*")
         shutil.copytree(data_dir / "pki", authority.directory, dirs_exist_ok=True, ignore=own_files)
         yield plane
+
+
+def code_of(response):
+    return response.status, json.loads(response.body)["errors"][0]["code"]

@@ -4,7 +4,6 @@ import asyncio
 import base64
 import gzip
 import json
-import socket
 import ssl
 import subprocess
 from contextlib import asynccontextmanager, closing, contextmanager
@@ -15,7 +14,7 @@ from pathlib import Path
 from aiohttp import web
 
 from tests.support.saved_images import digest
-from tests.support.waiting import wait_until
+from tests.support.waiting import is_listening, wait_until
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.clock import SystemClock
 from windlass.testing.ports import free_port
@@ -189,12 +188,7 @@ def docker_registry(folder, *, needs_password=True, address="127.0.0.1", port=No
     command = ["docker-registry", "serve", folder / "config.yml"]
     with (folder / "log").open("wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
         try:
-            wait_until(lambda: _is_listening(address, port), details=(folder / "log").read_text)
+            wait_until(lambda: is_listening(port, address), details=(folder / "log").read_text)
             yield DockerRegistry(f"{address}:{port}", ca_file)
         finally:
             process.kill()
-
-
-def _is_listening(address, port):
-    with socket.socket() as probe:
-        return probe.connect_ex((address, port)) == 0

@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import socket
 import time
 
 TIMEOUT_SECONDS = 120
@@ -46,3 +47,8 @@ async def most_per_iteration(work, done):
         most = max(most, len(done))
     task.result()
     return most
+
+
+def is_listening(port, address="127.0.0.1"):
+    with socket.socket() as probe:
+        return probe.connect_ex((address, port)) == 0

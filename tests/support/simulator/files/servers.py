@@ -2,7 +2,6 @@
 
 import json
 import signal
-import socket
 import subprocess
 import urllib.parse
 import urllib.request
@@ -12,7 +11,7 @@ from contextlib import contextmanager, suppress
 from tests.support.remote_storage import PASSWORD, RcloneServer, mounted_share
 from tests.support.repository import ROOT
 from tests.support.sites import PUBLIC, shell
-from tests.support.waiting import wait_until
+from tests.support.waiting import is_listening, wait_until
 
 ADDRESS = f"{PUBLIC}.2"
 """The test's own address on the simulated internet."""
@@ -126,11 +125,6 @@ class SeaweedFs:
             self.administer(f"{configure} -delete")
 
 
-def _is_listening(port):
-    with socket.socket() as client:
-        return client.connect_ex((ADDRESS, port)) == 0
-
-
 @contextmanager
 def seaweedfs(root):
     folder = root / "seaweedfs"
@@ -152,7 +146,7 @@ def seaweedfs(root):
         subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as process,
     ):
         try:
-            wait_until(lambda: _is_listening(SeaweedFs.port))
+            wait_until(lambda: is_listening(SeaweedFs.port, ADDRESS))
             server = SeaweedFs(process)
             server.administer(f"s3.bucket.create -name {server.bucket}")
             yield server

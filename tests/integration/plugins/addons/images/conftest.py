@@ -4,7 +4,9 @@ import pytest
 import pytest_asyncio
 
 from tests.support.pushed import control_plane
+from windlass import NodeContext
 from windlass.apis.resources import NAMESPACES, SERVICEACCOUNTS
+from windlass_images.node.provider import PushedImages
 
 NUMBERS = itertools.count()
 
@@ -27,3 +29,8 @@ async def namespace(admin):
     await admin.create(NAMESPACES, {"metadata": {"name": name}})
     await admin.create(SERVICEACCOUNTS, {"metadata": {"name": "default"}}, name)
     return name
+
+
+@pytest.fixture
+def provider(tmp_path):
+    return PushedImages(NodeContext(state_dir=tmp_path / "provider"))

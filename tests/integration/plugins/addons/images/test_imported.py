@@ -12,7 +12,7 @@ import pytest
 from tests.integration.plugins.addons.images.test_nodes import runtime  # noqa: F401 - a fixture
 from tests.support.pushed import image_of
 from tests.support.saved_images import ARCHITECTURE, Saved, docker_archive, entry, layer, oci_archive
-from windlass import ConfigError, ConflictError, ForbiddenError, NodeContext, NotFoundError, RuntimeDriverError
+from windlass import ConfigError, ConflictError, ForbiddenError, NotFoundError, RuntimeDriverError
 from windlass.apis.resources import PODS, ROLEBINDINGS
 from windlass.boundary.calls import Boundary
 from windlass.client import HttpRequest
@@ -27,7 +27,6 @@ from windlass_images.imported.deleting import delete_import
 from windlass_images.imported.listing import list_imports
 from windlass_images.imported.names import NAMESPACE, repository_of
 from windlass_images.imported.storing import store_archive, with_name
-from windlass_images.node.provider import PushedImages
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server.maintenance import Maintenance
@@ -59,11 +58,6 @@ def store(admin, tmp_path):
         return path
 
     return store
-
-
-@pytest.fixture
-def provider(tmp_path):
-    return PushedImages(NodeContext(state_dir=tmp_path / "provider"))
 
 
 async def platforms_of(client, name):

@@ -50,11 +50,6 @@ async def runtime(request, tmp_path_factory):
         await driver.close()
 
 
-@pytest.fixture
-def provider(tmp_path):
-    return PushedImages(NodeContext(state_dir=tmp_path / "provider"))
-
-
 @pytest_asyncio.fixture(loop_scope="module")
 async def image_request(admin, namespace, runtime, tmp_path):
     await push_image(admin, namespace, "web", image_of(tmp_path, namespace), tag="1")

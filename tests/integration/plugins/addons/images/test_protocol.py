@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
-from tests.support.pushed import image_of
+from tests.support.pushed import code_of, image_of
 from windlass.apis.resources import PODS
 from windlass.client import HttpRequest
 from windlass.testing.clock import FakeClock
@@ -74,10 +74,6 @@ class Repository:
 @pytest.fixture
 def web(admin, namespace):
     return Repository(admin, namespace)
-
-
-def code_of(response):
-    return response.status, json.loads(response.body)["errors"][0]["code"]
 
 
 async def test_a_node_finds_the_image_in_a_nested_index_with_attestations(web, tmp_path):

@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from tests.support.pushed import image_of
+from tests.support.pushed import code_of, image_of
 from tests.support.saved_images import entry, layer
 from tests.support.waiting import eventually
 from windlass import ApiError, ConfigError, ConflictError, ForbiddenError, NotFoundError, Resource, TooLargeError
@@ -32,10 +32,6 @@ def noise(size, seed=0):
 
 async def call(client, method, path, body=None, headers=None, **params):
     return await client.transport.request(HttpRequest(method, path, list(params.items()), headers or {}, body))
-
-
-def code_of(response):
-    return response.status, json.loads(response.body)["errors"][0]["code"]
 
 
 async def member(plane, namespace, role):

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.support.machine_pools import pool_manifest, requesting, workload
+from tests.support.queues import queue
 from windlass.errors import ForbiddenError, InvalidError
 from windlass_pools.names import POOL_LABEL, POOLS
 from windlass_pools.schemas import state_of
@@ -10,11 +11,6 @@ from windlass_pools.schemas import state_of
 pytestmark = pytest.mark.filterwarnings("ignore::windlass.testing.cluster.PluginEffectWarning")
 GPU = "nvidia.com/gpu"
 QUEUED = {"labels": {"windlass.dev/queue": "team"}}
-
-
-def queue(**spec):
-    spec = {"namespaces": ["*"], **spec}
-    return {"apiVersion": "scheduling.windlass.dev/v1", "kind": "Queue", "metadata": {"name": "team"}, "spec": spec}
 
 
 def problems(pooled):
@@ -101,7 +97,7 @@ def test_gpus_are_counted(pooled):
 
 
 def test_a_queued_gang_gets_all_its_machines(pooled):
-    cluster = pooled.start(pool_manifest(), queue())
+    cluster = pooled.start(pool_manifest(), queue("team"))
     pooled.apply(workload("Job", "gang", metadata=QUEUED, parallelism=2, completions=2), seconds=4)
     assert pooled.wait_of("gang", "jobs") == "MachineStarting"
     assert problems(pooled) == {"MachineStarting": "warning"}
@@ -112,14 +108,14 @@ def test_a_queued_gang_gets_all_its_machines(pooled):
 
 @pytest.mark.parametrize("metadata", [QUEUED, {"annotations": {"windlass.dev/gang": "true"}}], ids=["queued", "plain"])
 def test_a_gang_above_the_maximum_gets_no_machine(pooled, metadata):
-    pooled.start(pool_manifest(), queue(), nodes=1, cpu="1")
+    pooled.start(pool_manifest(), queue("team"), nodes=1, cpu="1")
     pooled.apply(workload("Job", "gang", metadata=metadata, parallelism=4, completions=4), seconds=8)
     assert pooled.cloud.machines == {}
     assert problems(pooled) == {"PoolTooSmall": "error"}
 
 
 def test_queued_work_gets_no_machines_beyond_the_queues_limit(pooled):
-    pooled.start(pool_manifest(maximum=9), queue(limit={"cpu": "7"}))
+    pooled.start(pool_manifest(maximum=9), queue("team", limit={"cpu": "7"}))
     sweep = workload("Job", "sweep", metadata=QUEUED, parallelism=5, completions=50)
     pooled.apply(sweep, requesting("single", **QUEUED), seconds=8)
     assert len(pooled.cloud.machines) == 2
@@ -127,7 +123,7 @@ def test_queued_work_gets_no_machines_beyond_the_queues_limit(pooled):
 
 def test_a_queued_job_gets_no_machines_beyond_its_quota(pooled):
     quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"cpu": "4"}}}
-    pooled.start(pool_manifest(), queue(), quota)
+    pooled.start(pool_manifest(), queue("team"), quota)
     pooled.apply(workload("Job", "sweep", metadata=QUEUED, parallelism=3, completions=50), seconds=8)
     assert len(pooled.cloud.machines) == 1
 
@@ -170,7 +166,7 @@ def gpu_pool(effect):
 def test_why_and_run_name_the_taint_that_keeps_work_from_a_pool(pooled, metadata):
     from windlass_run.states import waiting_reason
 
-    cluster = pooled.start(gpu_pool("NoSchedule"), queue(), nodes=1)
+    cluster = pooled.start(gpu_pool("NoSchedule"), queue("team"), nodes=1)
     pooled.apply(workload("Job", "train", "1", pod={"more": {GPU: "1"}}, metadata=metadata), seconds=10)
     expected = f"fits no pool: a machine of pool gpu has the untolerated taint {GPU}=present:NoSchedule"
     assert problems(pooled) == {"NoPoolFits": "error"}

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.support.queues import Lab, queue
+from tests.support.queues import queue
 from windlass import ConfigError
 from windlass.apis.resources import PODS
 from windlass.objects import is_terminal
@@ -25,13 +25,8 @@ pytestmark = pytest.mark.windlass(nodes=2, cpu="4", virtual_clock=True)
 
 
 @pytest.fixture
-def lab(windlass_module_cluster):
-    lab = Lab(windlass_module_cluster)
-    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
-    lab.cluster.patch("namespaces", lab.namespace, {"metadata": {"labels": labels}})
-    lab.cluster.wait_for("serviceaccounts", "default", bool, namespace=lab.namespace)
+def lab(lab):
     yield lab
-    lab.cluster.delete("namespaces", lab.namespace)
     for node in lab.cluster.list("nodes"):
         cordon(lab, node["metadata"]["name"], is_cordoned=False)
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from tests.support.queues import Lab, job, queue
+from tests.support.queues import job, queue
 from windlass import ApiError, ConfigError, WindlassError
 from windlass.apis.resources import JOBS
 from windlass_run import manifests, results, states
@@ -15,16 +15,6 @@ from windlass_run.watching import Watcher
 
 pytestmark = pytest.mark.windlass(nodes=2, cpu="4", virtual_clock=True)
 PACKAGE = Package("train:1", "/app")
-
-
-@pytest.fixture
-def lab(windlass_module_cluster):
-    lab = Lab(windlass_module_cluster)
-    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
-    lab.cluster.patch("namespaces", lab.namespace, {"metadata": {"labels": labels}})
-    lab.cluster.wait_for("serviceaccounts", "default", bool, namespace=lab.namespace)
-    yield lab
-    lab.cluster.delete("namespaces", lab.namespace)
 
 
 def objects(lab, name="r", package=PACKAGE, shape=(), **options):

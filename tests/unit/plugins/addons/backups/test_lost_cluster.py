@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from tests.support.move_states import named
 from tests.support.pods import build_pod
 from tests.support.restores import built_in_rules
 from tests.support.stored import RELEASE_0_3_0
@@ -52,10 +53,6 @@ EARLIEST, EARLIER, MADE, LATER = (f"2026-01-01T0{hour}:00:00Z" for hour in range
 TOMORROW = "2026-01-02T05:00:00Z"
 NODE = {"metadata": {"name": "old", "labels": {"kubernetes.io/hostname": "old"}}}
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
-
-
-def named(name, **metadata):
-    return {"name": name, "namespace": "shop", "uid": f"uid-{name}", **metadata}
 
 
 @pytest.fixture

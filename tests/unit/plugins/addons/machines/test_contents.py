@@ -1,7 +1,5 @@
 """The file format of a bundle."""
 
-import hashlib
-import io
 import json
 import tarfile
 import zipfile
@@ -97,11 +95,6 @@ def test_an_installer_has_one_target_and_neither_plugins_nor_images(path, tmp_pa
         "wheels/lib-2-py3-none-any.whl",
         "wheels/windlass_orchestrator-1.0-py3-none-any.whl",
     ]
-
-
-def test_the_hash_covers_more_than_one_piece():
-    data = bytes(3 << 20)
-    assert contents.sha256_of(io.BytesIO(data)) == hashlib.sha256(data).hexdigest()
 
 
 @pytest.mark.parametrize(

@@ -23,8 +23,6 @@ from windlass_replay.policies import find_policy
 from windlass_replay.traces.objects import GPU, node_object, pod_object
 from windlass_replay.virtual_time import START, VirtualLoop
 
-LABEL = "windlass.dev/queue"
-
 
 @dataclass(eq=False)
 class Work:

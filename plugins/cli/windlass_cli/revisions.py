@@ -3,11 +3,10 @@
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, is_controlled_by
 from windlass.apimachinery.selectors import format_label_selector
 from windlass.apis.resources import CONTROLLERREVISIONS, REPLICASETS
 from windlass.commands import Scope
-from windlass.objects import is_controlled_by
 
 NUMBER = "deployment.kubernetes.io/revision"
 CHANGE_CAUSE = "kubernetes.io/change-cause"

@@ -77,11 +77,8 @@ def hint_after_failure(connect: Callable[[], Client]) -> str:
     """Return `job_hint` from a loop of its own, because the cluster's may hang. Raises TimeoutError and ApiError."""
 
     async def request() -> str:
-        client = connect()
-        try:
+        async with connect() as client:
             return await asyncio.wait_for(job_hint(client), HINT_SECONDS)
-        finally:
-            await client.close()
 
     # With a factory, the runner leaves the thread's current event loop as it is.
     with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:

@@ -117,6 +117,11 @@ def _inspect(image: Image, reference: str) -> Inspection:
     return Inspection(id=image.blobs[0].digest, description=description)
 
 
+def repository_of(service: str) -> str:
+    """Return the repository of a service's images."""
+    return image_name(service)
+
+
 async def last_build(client: Client, namespace: str, service: str) -> Stored | None:
     """Return a service's latest image, or None if the cluster has none. Raises ApiError."""
     try:

@@ -26,6 +26,7 @@ from windlass_compose.image_names import builders
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.names import object_name
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.neighbours import NeighbourCheck
 from windlass_compose.option_volumes import create_option_volumes
@@ -33,14 +34,7 @@ from windlass_compose.origin import origin_of
 from windlass_compose.project_files import load
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares
-from windlass_compose.translation import (
-    SERVICE_LABEL,
-    Translation,
-    TranslationError,
-    namespace_of,
-    service_label_value,
-    translate,
-)
+from windlass_compose.translation import SERVICE_LABEL, Translation, TranslationError, namespace_of, translate
 from windlass_compose.translation.inputs import Facts
 from windlass_compose.translation.takeover.containers import as_if_stopped, way_back
 from windlass_compose.translation.warnings import record_warnings
@@ -334,5 +328,5 @@ def _enabled_services(project: Project) -> str:
 
     It then leaves out all volumes too, because the model does not have those that only such a service uses.
     """
-    disabled = ",".join(map(service_label_value, project.disabled_services))
+    disabled = ",".join(map(object_name, project.disabled_services))
     return f"{SERVICE_LABEL} notin ({disabled}),!{VOLUME_LABEL}" if disabled else ""

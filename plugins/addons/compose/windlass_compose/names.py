@@ -28,11 +28,6 @@ def object_name(name: str) -> str:
     return f"{readable[: MAX_LENGTH - 8].rstrip('-')}--{digest_of(name)[:6]}"
 
 
-def service_label_value(service: str) -> str:
-    """Return the value of `SERVICE_LABEL` for a service, which is also the name of its Deployment."""
-    return object_name(service)
-
-
 def is_anonymous_claim(name: str) -> bool:
     """Return whether a claim is that of an anonymous volume. The hash in other names is shorter."""
     return re.fullmatch(r".*--[0-9a-f]{10}(-\d+)?", name) is not None

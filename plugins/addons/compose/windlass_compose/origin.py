@@ -11,7 +11,6 @@ from windlass.plugin.formats import FormatRequest
 from windlass_compose.loading import Project
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
 from windlass_compose.names import digest_of, object_name
-from windlass_compose.translation import service_label_value
 
 GIT_SECONDS = 5
 MAX_SELECTED_SERVICES = 40
@@ -31,7 +30,7 @@ def origin_of(project: Project, request: FormatRequest, manifests: Sequence[Obj]
         "name": name if _has_chosen_name(project, request) else "",
     }
     if 0 < len(services) <= MAX_SELECTED_SERVICES:
-        origin["selector"] = f"{SERVICE_LABEL} in ({','.join(map(service_label_value, services))})"
+        origin["selector"] = f"{SERVICE_LABEL} in ({','.join(map(object_name, services))})"
     if request.is_local:
         origin |= {"repository": _repository(project.directory), "directory": digest_of(project.directory)}
     return origin

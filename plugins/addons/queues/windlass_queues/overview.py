@@ -6,14 +6,7 @@ from typing import Any
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import JOBS, NAMESPACES, NODES, PODS
-from windlass.objects import (
-    get_condition,
-    is_extended,
-    is_ready,
-    is_terminal,
-    key_of,
-    labels_of,
-)
+from windlass.objects import get_condition, is_extended, is_ready, is_terminal, key_of, labels_of
 from windlass.plugin.apiserver import ServerContext
 from windlass.plugin.interfaces.authn import Attributes
 from windlass_kinds.objects.devices import WHOLE_DEVICE, device_number, device_share

@@ -3,12 +3,7 @@
 from collections.abc import Sequence
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import (
-    CommandRegistration,
-    ControllerRegistration,
-    DriverRegistration,
-    hookimpl,
-)
+from windlass import CommandRegistration, ControllerRegistration, DriverRegistration, hookimpl
 from windlass.lazy_names import builder
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_run.command_table import COMMANDS

@@ -6,13 +6,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from windlass import Obj, ObjView
-from windlass.objects import (
-    annotations_of,
-    get_condition,
-    has_condition,
-    is_being_deleted,
-    is_terminal,
-)
+from windlass.objects import annotations_of, get_condition, has_condition, is_being_deleted, is_terminal
 from windlass_run import names
 
 KILLED_BY = 128

@@ -3,10 +3,9 @@
 import click
 
 from windlass import Obj, WindlassError
-from windlass.apimachinery.meta import annotations_of, is_being_deleted
+from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_ready
 from windlass.apis.resources import PODS
 from windlass.commands import Scope, Target
-from windlass.objects import is_ready
 
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")

@@ -147,11 +147,8 @@ async def clean_up(options: IngressOptions) -> None:
 
 
 async def _withdraw(options: IngressOptions, clock: Clock) -> None:
-    client = _client(load_kubeconfig(options.kubeconfig), options)
-    try:
+    async with _client(load_kubeconfig(options.kubeconfig), options) as client:
         await StatusPublisher(client, options.published, clock).withdraw()
-    finally:
-        await client.close()
 
 
 async def _control(options: IngressOptions, client: Client, nginx: Nginx, clock: Clock) -> None:

@@ -24,12 +24,7 @@ from windlass.objects import (
 from windlass_backups.controllers import placement, temporaries
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
-from windlass_backups.controllers.tasks import (
-    RECHECK_SECONDS,
-    TEMPORARY_RESOURCES,
-    TaskLoop,
-    check_ready,
-)
+from windlass_backups.controllers.tasks import RECHECK_SECONDS, TEMPORARY_RESOURCES, TaskLoop, check_ready
 from windlass_backups.names import (
     FINISHED,
     METADATA_LOST,

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from windlass import Obj
 from windlass.errors import ForbiddenError
 from windlass.plugin.formats import FormatRequest
-from windlass_compose.builds import copy_image, forget_latest, last_build, needs_docker
+from windlass_compose.builds import copy_image, forget_latest, last_build, needs_docker, repository_of
 from windlass_compose.conversion import Converter
 from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.image_names import builders, built_names, has_only_an_image, name_of
@@ -17,7 +17,6 @@ from windlass_compose.naming.catalog import LATEST, Catalog, Stored
 from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image
 from windlass_compose.shared_images import pull_policy
 from windlass_compose.translation import namespace_of
-from windlass_images.public import image_name
 
 
 @dataclass(slots=True)
@@ -133,7 +132,7 @@ class _Chooser:
         found = self._same_as_dockers(name, image) if self.node else await self.catalog.find(image)
         if found is None:
             return False
-        own = Stored(self.catalog.namespace, image_name(name), found.digest)
+        own = Stored(self.catalog.namespace, repository_of(name), found.digest)
         if found.namespace != own.namespace:
             await copy_image(self.catalog, image, found, own.repository, self.request.report)
         elif own.reference not in [stored.reference for stored in self.catalog.named(image)]:

@@ -3,13 +3,7 @@
 from collections.abc import Iterator
 
 from windlass import Obj
-from windlass.objects import (
-    annotations_of,
-    get_condition,
-    get_controller_of,
-    is_being_deleted,
-    is_terminal,
-)
+from windlass.objects import annotations_of, get_condition, get_controller_of, is_being_deleted, is_terminal
 from windlass_compose.markers import FOLLOWS, GATE, REPLACES, REVISION, services_of
 from windlass_compose.rollouts.dependencies import Observed, Obstacle
 from windlass_compose.rollouts.pods import is_current, is_live, number_of, service_of

@@ -14,7 +14,7 @@ To support a new key:
 """
 
 from windlass_compose.markers import SERVICE_LABEL
-from windlass_compose.names import namespace_of, service_label_value
+from windlass_compose.names import namespace_of
 from windlass_compose.translation.inputs import LocalReader, Translation, TranslationError
 from windlass_compose.translation.project import translate
 
@@ -24,6 +24,5 @@ __all__ = [
     "Translation",
     "TranslationError",
     "namespace_of",
-    "service_label_value",
     "translate",
 ]

@@ -113,6 +113,16 @@ async def test_the_isolation_does_not_weaken_a_stricter_policy(node):
     await node.settles("web", OWN)
 
 
+async def test_another_policy_of_that_name_is_additive_and_leaves_no_state(node):
+    await node.policy(**WEB, ingress=[{"from": [DB]}])
+    await node.settles("web", {"db"})
+    await node.policy(ISOLATION_POLICY, **OWN_PODS_ONLY)
+    await node.settles("web", {"db", "spy"})
+    await node.cluster.client.delete(NETWORKPOLICIES, ISOLATION_POLICY, "default")
+    await node.settles("web", {"db"})
+    assert list(node.enforcer._applied) == [("default", "p")]
+
+
 async def test_the_isolation_has_no_rule_while_another_policy_covers_all_pods(node):
     client = node.cluster.client
 

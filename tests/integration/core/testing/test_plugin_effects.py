@@ -115,10 +115,7 @@ class Locator:
         assert self.runs > 1
         while holders := [pod["metadata"]["name"] for pod in node.pods() if is_holder_pod(pod)]:
             for name in holders:
-                try:
-                    self.found[name] = [mount.containers for mount in node.claim_mounts("tenant", name)]
-                except VolumeDriverError as error:
-                    self.found[name] = str(error)
+                self.found[name] = [mount.containers for mount in node.claim_mounts("tenant", name)]
             await node.pods_changed()
 
 
@@ -140,8 +137,7 @@ def test_a_node_worker_starts_for_a_holder_and_finds_its_volume(windlass_cluster
         cluster.apply(pod_manifest(metadata=metadata, spec=holder))
         cluster.wait_for("pods", name, is_ready, namespace="tenant")
     cluster.advance(2)
-    assert worker.found["files"] == [["holder"]]
-    assert "volumeMode Block" in worker.found["device"]
+    assert worker.found == {"files": [["holder"]], "device": [["holder"]]}
 
 
 def test_every_hook_is_called_or_reported(windlass_cluster_factory, plugin_with):

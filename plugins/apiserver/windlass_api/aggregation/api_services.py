@@ -68,7 +68,7 @@ class ApiServiceController:
         self._settings = Reloader(lambda: authorities, partial(own_settings, config.agent_ca, config.front_proxy))
         self._checks: dict[str, _Check] = {}
         self.metrics = AvailabilityMetrics()
-        aggregation.check = self._check
+        aggregation.check = self._reconcile  # a client that has used a version also expects its condition
 
     async def run(self) -> None:
         """Reconcile every second until cancelled."""
@@ -102,8 +102,8 @@ class ApiServiceController:
                 self._backend.store, self._backend.clock, f"core/configmaps/{namespace}/{name}", settings
             )
 
-    async def _reconcile(self, service: Mapping[str, Any]) -> None:
-        """Check an APIService and update its condition if that has changed."""
+    async def _reconcile(self, service: Mapping[str, Any]) -> Availability:
+        """Check an APIService, update its condition if that has changed, and return the result."""
         spec = service["spec"]
         name = service["metadata"]["name"]
         key = (spec["group"], spec["version"])
@@ -127,6 +127,7 @@ class ApiServiceController:
         known = get_condition(service, AVAILABLE) or {}
         if any(known.get(field) != value for field, value in condition.items()):
             await self._write(name, condition)
+        return availability
 
     async def _check(self, service: Mapping[str, Any]) -> Availability:
         """Check a server, or return its last successful result if that is recent."""

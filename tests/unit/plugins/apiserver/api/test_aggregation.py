@@ -169,6 +169,8 @@ async def test_a_version_is_in_discovery_before_its_first_request_is_forwarded(a
     request = SimpleNamespace(path="/apis/x.example.org/v1/cones", needs_timeout=True)
     await aggregation.process_request(request, SimpleNamespace())
     assert freshness[request.path] == "Current"
+    (condition,) = (await api.get(f"{SERVICES}/v1.x.example.org"))["status"]["conditions"]
+    assert condition["message"] == "all checks passed"
 
 
 async def test_an_unavailable_api_has_series_until_it_is_deleted(api, upkeep):

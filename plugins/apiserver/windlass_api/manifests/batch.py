@@ -27,12 +27,11 @@ from windlass.apimachinery.apply.batches import (
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
-from windlass.client.client import APPLY_PATCH, JSON
+from windlass.client.client import JSON
 from windlass.client.messages import HttpRequest, HttpResponse, path_of
 from windlass.errors import (
     ApiError,
     BadRequestError,
-    ConflictError,
     ErrorDetails,
     FieldError,
     ForbiddenError,
@@ -41,9 +40,8 @@ from windlass.errors import (
 )
 from windlass.objects import labels_of
 from windlass.registry.kind_sources import KindSources
-from windlass_api.manifests import dry_run, helm_hooks, namespaces, surprises
+from windlass_api.manifests import dry_run, helm_hooks, namespaces
 from windlass_api.manifests.applyset import CREATED, PART_OF, RECORDS, Identity, is_configured
-from windlass_api.manifests.conflicts import takeover_warnings
 from windlass_api.manifests.creation import creation_record
 from windlass_api.manifests.declared import is_fully_declared
 from windlass_api.manifests.members import Member
@@ -51,6 +49,7 @@ from windlass_api.manifests.ownership import OF_OTHER_FILES, Membership, Ownersh
 from windlass_api.manifests.releasing import NOT_CREATED, release, set_labels
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
+from windlass_api.manifests.writing import WriteOptions, write
 from windlass_kinds.rules.firewalls import NodeFirewalls
 
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
@@ -176,7 +175,6 @@ class Batch:
         self._note_definition(manifest, applied)
         result.warnings += warnings_in(response.headers)
         result.warnings += helm_hooks.hook_warnings(manifest.obj)
-        result.warnings += surprises.leftover_key_warnings(manifest.obj, before or {}, applied)
         result.warnings += [f"{one.cause}; to open it, {one.remedy}" for one in self._firewalls.closures(applied)]
         result.applied = applied if self._options.include_object else None
         result.uid = "" if self._options.dry_run else applied["metadata"].get("uid", "")
@@ -213,7 +211,7 @@ class Batch:
         if not before and response.status != 201:  # another client created it between the read and the write
             assert self._ownership is not None
             result.membership = self._ownership.labels(result.identity, configured=True)
-            response = await self._write(path, result, is_new=False)
+            response = await self._write(path, result, before, is_new=False)
             return dict(orjson.loads(response.body))
         if labels_of(applied).get(CREATED) != creation_record(applied):
             with suppress(ApiError):  # the next apply adds the record
@@ -227,23 +225,24 @@ class Batch:
         labels = membership.labels
         if labels and before == {} and _inherits_labels(result.manifest) and not self._options.dry_run:
             # Add the set's labels in a second write, or the object would not inherit those of its pod template.
-            created = await self._write(path, result, is_new=True)
+            created = await self._write(path, result, before, is_new=True)
             result.membership = labels
-            await self._write(path, result, is_new=True)
+            await self._write(path, result, before, is_new=True)
             return created
         earlier = namespaces.earlier_labels(result.manifest.obj, before, self._options.field_manager) if before else {}
         result.membership = earlier | labels
-        return await self._write(path, result, is_new=before == {})
+        return await self._write(path, result, before, is_new=before == {})
 
-    async def _write(self, path: str, result: Result, *, is_new: bool) -> HttpResponse:
-        body = orjson.dumps(_placed_object(result, is_new=is_new))
-        try:
-            return await self._subrequests.send(self._apply_request(path, body, force=self._options.force))
-        except ConflictError as error:
-            warnings = takeover_warnings(error, overrides_edits=self._options.overrides_edits)
-            if warnings is None:
-                raise
-        response = await self._subrequests.send(self._apply_request(path, body, force=True))
+    async def _write(self, path: str, result: Result, before: Obj | None, *, is_new: bool) -> HttpResponse:
+        options = WriteOptions(
+            field_manager=self._options.field_manager,
+            field_validation=self._options.field_validation,
+            force=self._options.force,
+            overrides_edits=self._options.overrides_edits,
+            dry_run=self._options.dry_run,
+        )
+        obj = _placed_object(result, is_new=is_new)
+        response, warnings = await write(self._subrequests, path, obj, before, options)
         result.warnings += warnings
         return response
 
@@ -268,13 +267,6 @@ class Batch:
             await self._simulate_custom_resource(result)  # the server used the old schema
             return True
         return False
-
-    def _apply_request(self, path: str, body: bytes, *, force: bool) -> HttpRequest:
-        options = self._options
-        params = [*self._params, ("fieldManager", options.field_manager), ("fieldValidation", options.field_validation)]
-        if force:
-            params.append(("force", "true"))
-        return HttpRequest("PATCH", path, params, {"Content-Type": APPLY_PATCH}, body)
 
     async def _delete(self, kept: Mapping[Identity, str], result: Result) -> None:
         manifest = result.manifest

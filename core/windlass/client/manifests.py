@@ -179,7 +179,9 @@ def _encode(files: Files) -> tuple[str, bytes]:
 
 def _result(entry: Obj) -> ObjectResult:
     group, _, version = entry["apiVersion"].rpartition("/")
-    place = f"document {entry['document']}, line {entry['line']}" if "document" in entry else "ApplySet"
+    place = f"document {entry['document']}" if "document" in entry else "ApplySet"
+    if "line" in entry:
+        place += f", line {entry['line']}"
     return ObjectResult(
         resource=Resource(group, version, entry.get("resource", ""), namespaced="namespace" in entry),
         kind=entry["kind"],

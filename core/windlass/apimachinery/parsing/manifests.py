@@ -73,7 +73,9 @@ class Manifest:
         return position.line
 
     def locate(self, field: str = "") -> str:
-        """Return `app.yaml: document 2, line 14`, for the start of an error message."""
+        """Return `app.yaml: document 2, line 14`, for the start of an error message. Line 0 stands for none."""
+        if not self.position.line:
+            return f'{self.kind} "{self.name}"'
         return f"{_document_name(self.file, self.document)}, line {self.line_of(field)}"
 
 

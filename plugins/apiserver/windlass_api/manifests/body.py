@@ -9,7 +9,7 @@ import falcon
 import falcon.media
 
 from windlass.apimachinery.parsing.manifests import Manifest, parse_manifests
-from windlass.apimachinery.parsing.yamlparse import Budget
+from windlass.apimachinery.parsing.yamlparse import Budget, Position
 from windlass.errors import ApiError, BadRequestError, InternalServerError, PluginError, TooLargeError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.converting import Formats, is_manifest
@@ -68,7 +68,9 @@ def read_body(
         raise BadRequestError("two files have the same name; give each part its own `filename`")
     if converter.request.is_deletion and conversion.apply_set:
         return [], conversion  # a deletion without objects prunes the entire set
-    return _parse(list(converted.items()), max_bytes, ""), conversion
+    manifests = _parse(list(converted.items()), max_bytes, "")
+    # The caller never sees the converted text, so its lines would be taken for those of the files.
+    return [replace(manifest, position=Position(0)) for manifest in manifests], conversion
 
 
 def _parse(files: Sequence[tuple[str, bytes]], max_bytes: int, hint: str) -> list[Manifest]:

@@ -21,6 +21,8 @@ from windlass_api.manifests.subrequests import Subrequests
 
 MAX_OBJECTS = 20
 """Later failures get no hints, which bounds the CPU time of a request."""
+NO_LINE = "line 0: "
+"""How the hints for a converted object start."""
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 log = get_logger(__name__)
 
@@ -38,7 +40,8 @@ class Advisor:
             async with asyncio.timeout_at(deadline):
                 for result in islice((result for result in results if result.error is not None), MAX_OBJECTS):
                     try:
-                        result.hint = "\n".join(await self._hints(result))
+                        hints = await self._hints(result)
+                        result.hint = "\n".join(hint.removeprefix(NO_LINE) for hint in hints)
                     except Exception:  # an aggregated API's documents may have any shape, and objects have been written
                         log.exception("manifest_hint_failed", kind=result.manifest.kind)
 

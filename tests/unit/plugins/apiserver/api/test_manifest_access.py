@@ -17,13 +17,14 @@ class Format:
 
     def __init__(self):
         self.options, self.calls = {}, 0
+        self.fields = {}
 
     def claims(self, _name, _content):
         self.calls += 1
         return True
 
     async def convert(self, request):
-        objects = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "converted"}}]
+        objects = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "converted"}, **self.fields}]
         return Conversion(objects, namespace=request.namespace or "shop", apply_set="converted")
 
 
@@ -59,6 +60,17 @@ async def test_a_role_in_the_namespace_of_the_result_is_enough(converter, api):
     assert converter.calls == 0
     for query in ("", "defaultNamespace=default", "namespace=shop"):
         assert (await send(api, "anything", query=query, **EVE)).status == 200
+
+
+async def test_an_error_in_a_converted_object_cites_no_line(converter, api):
+    converter.fields = {"dta": {}}
+    await send(api, NAMESPACE)
+    response = (await send(api, "anything")).json
+    (result,) = response["results"]
+    assert "line" not in result
+    assert "data" in result["hint"]
+    assert "line" not in result["hint"]
+    assert 'ConfigMap "converted": ' in response["message"]
 
 
 async def test_a_role_for_any_resource_is_enough(converter, api):

@@ -36,7 +36,7 @@ COMMANDS = (
     "describe deployment/web",
     "logs single",
     "logs deployment/idle",
-    "logs deployment/web",
+    "logs deployment/web --all-pods",  # without the option, kubectl reads only one of the 18 pods
     "exec single -- true",
     "top pods",
     "diff -f web.yaml",

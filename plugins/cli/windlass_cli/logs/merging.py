@@ -1,6 +1,8 @@
 """Prints the logs that exist now, in the order of their timestamps."""
 
 import heapq
+import time
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from operator import itemgetter
@@ -15,6 +17,8 @@ from windlass_cli.logs.history import open_log, stamped_lines, warn
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Source, timestamp_of
 
+SEQUENTIAL_SECONDS = 0.25
+"""How long logs are read one by one, on one connection. An event loop pays off only for slow or many logs."""
 MAX_DOWNLOADS = 8
 MEMORY_BYTES = 2**23
 """Longer logs wait for the merge in a temporary file. They share one, because there may be thousands."""
@@ -75,15 +79,18 @@ def _download_all(scope: Scope, file: IO[bytes], extents: Extents, params: Mappi
             expired.append(source)
         return True
 
-    if len(extents) == 1:
-        results = [scope.connection.run_without_loop(lambda client: download(client, *extents))]
-    else:
-        results = scope.run_light(lambda client: _concurrently(partial(download, client), extents))
+    results = []
+    unread = deque(extents)
+    deadline = time.monotonic() + SEQUENTIAL_SECONDS
+    while unread and time.monotonic() < deadline:
+        results.append(scope.connection.run_without_loop(lambda client: download(client, unread.popleft())))
+    if unread:
+        results += scope.run_light(lambda client: _concurrently(partial(download, client), unread))
     return all(results) and not 0 < len(expired) == len(results)
 
 
 async def _concurrently(download: Callable[[Source], Awaitable[bool]], sources: Iterable[Source]) -> list[bool]:
-    import asyncio  # noqa: PLC0415 - a single log needs no event loop
+    import asyncio  # noqa: PLC0415 - quick logs need no event loop
 
     downloads = asyncio.Semaphore(MAX_DOWNLOADS)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -213,15 +214,26 @@ async def test_denial_is_not_retried(follow):
         await follow(Server(pod("running"), [ForbiddenError("no")]), known=True)
 
 
-def test_logs_are_merged_by_time_and_a_failed_one_is_reported(capsysbinary):
+@pytest.mark.parametrize(("request_seconds", "expected"), [(0, "one one one"), (0.2, "one one rest"), (5, "one rest")])
+def test_logs_are_merged_by_time_and_a_failed_one_is_reported(capsysbinary, monkeypatch, request_seconds, expected):
+    """Once reading them one by one has taken too long, the rest are read at once."""
     server = Server(None, [line(1, "a"), line(3, "c")[:-1]], [UnavailableError("down")], [line(2, "\x1b\rb")])
-    scope = SimpleNamespace(run_light=lambda work: asyncio.run(work(server)))
+    runs = []
+
+    def run(how, work):
+        runs.append(how)
+        return asyncio.run(work(server))
+
+    monkeypatch.setattr(merging, "time", SimpleNamespace(monotonic=lambda: len(runs) * request_seconds))
+    connection = SimpleNamespace(run_without_loop=partial(run, "one"))
+    scope = SimpleNamespace(run_light=partial(run, "rest"), connection=connection)
     sources = [Source("default", name, name, "main") for name in "xyz"]
     assert not print_merged(scope, sources, {}, Printer(prefixes=True, timestamps=False))
     assert capsysbinary.readouterr() == (
         b"[pod/x/main] a\n[pod/z/main] \x1b\rb\n[pod/x/main] c\n",
         b"windlass: pod/y/main: down\n",
     )
+    assert runs == expected.split()
 
 
 class Paths:
@@ -286,6 +298,7 @@ def test_only_expired_logs_are_a_failure():
 
 def test_hundreds_of_long_logs_share_one_file(capsys, monkeypatch):
     monkeypatch.setattr(merging, "MEMORY_BYTES", 1)
+    monkeypatch.setattr(merging, "SEQUENTIAL_SECONDS", 0)
     scope = Paths({f"pods/p{n}": [line(k / 100, k) for k in range(n, 900, 300)] for n in range(300)})
     assert merged(scope, **{f"p{n}": True for n in range(300)})
     assert capsys.readouterr().out.split() == [str(number) for number in range(900)]

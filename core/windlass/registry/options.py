@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from windlass.apimachinery.apply.applying import Operands
 from windlass.apimachinery.decoding.nulls import drop_nulls
 from windlass.apimachinery.field_errors import invalid, not_supported
 from windlass.apimachinery.scheme import KindDefinition
@@ -34,7 +35,8 @@ class RequestContext:
     on whose behalf the write is made, '' for none. `manager`: who owns the fields that the write sets. `force`: an
     apply takes fields from their owners. `authorize_create` raises when the caller may not create what it updates or
     applies.
-    `large`: the body or the stored object is large, so the steps of the write are offloaded.
+    `large`: the body or the stored object is large, so the steps of the write are offloaded. `before_merge`: replaces
+    the operands of each attempt of an apply. It must not modify them, and may raise ApiError.
     """
 
     user: UserInfo
@@ -46,6 +48,7 @@ class RequestContext:
     force: bool = False
     authorize_create: Callable[[], None] | None = None
     large: bool = False
+    before_merge: Callable[[KindDefinition, Operands], Operands] | None = None
 
 
 @dataclass(slots=True)

@@ -15,6 +15,8 @@ APP = "windlass.app"
 """ASGI scope key of the application that serves the request."""
 PARENT = "windlass.parent"
 """ASGI scope key of the context of the request that issued a subrequest. Nothing sent over the network can set it."""
+BEFORE_MERGE = "windlass.before_merge"
+"""ASGI scope key with which a subrequest sets `RequestContext.before_merge`."""
 
 
 class ApiContext(falcon.Context):

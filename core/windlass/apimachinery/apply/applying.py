@@ -49,6 +49,14 @@ class Applied(NamedTuple):
     entries: list[Entry]
 
 
+class Operands(NamedTuple):
+    """What an apply merges. For an object that the apply creates, `live` and `entries` are empty."""
+
+    live: Obj
+    config: Obj
+    entries: Sequence[Entry]
+
+
 class OtherVersions(Protocol):
     """Compares and prunes objects in the other versions of their kind."""
 

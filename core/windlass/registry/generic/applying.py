@@ -15,6 +15,7 @@ from windlass.apimachinery.apply.applying import (
     Applied,
     Conflict,
     ConflictsError,
+    Operands,
     apply,
     conflict_message,
     created,
@@ -87,6 +88,8 @@ async def _create(backend: Backend, context: RequestContext, target: Target, con
         raise conflict(target.kind, target.name, why)
     if config["metadata"].get("resourceVersion"):
         raise conflict(target.kind, target.name)
+    if context.before_merge:
+        config = context.before_merge(target.kind, Operands({}, config, ())).config
     merge = _Merge(backend, context, target, config)
     return await create(backend, context, target, Body(config), recorder=merge.record_created)
 
@@ -109,7 +112,10 @@ class _Merge:
     def transform(self, old: Obj) -> tuple[Obj, list[FieldError]]:
         """Return the object merged with the configuration, with the new owners in its managed fields."""
         entries = old["metadata"].pop("managedFields", [])
-        applied = self._applied(old, entries)
+        operands = Operands(old, self._config, entries)
+        if self._context.before_merge:
+            operands = self._context.before_merge(self._target.kind, operands)
+        applied = self._applied(*operands)
         new = self._with_metadata(old, applied.obj)
         check_uid(self._target.kind, new, old)
         decoded = decode_over(self._target.kind, new, old)
@@ -123,12 +129,12 @@ class _Merge:
             return current.managed
         return envelope.dump(sent)
 
-    def _applied(self, old: Obj, entries: list[dict[str, Any]]) -> Applied:
+    def _applied(self, old: Obj, config: Obj, entries: Sequence[dict[str, Any]]) -> Applied:
         def attempt(*, force: bool) -> Applied:
             return apply(
                 self._shape,
                 old,
-                self._config,
+                config,
                 entries=entries,
                 writer=self._writer,
                 now=self._now,
@@ -144,7 +150,7 @@ class _Merge:
             if self._context.manager == WINDLASS_APPLY:
                 left = self._conflicts_after_defaults(left, old, attempt(force=True).obj, entries)
             if left:
-                raise _conflict_error(left) from None
+                raise conflict_error(left) from None
             return attempt(force=True)
 
     def _conflicts_after_defaults(
@@ -203,7 +209,7 @@ def last_applied(config: Obj) -> dict[str, str]:
     return {LAST_APPLIED: text} if len(text) <= MAX_LAST_APPLIED else {}
 
 
-def _conflict_error(conflicts: Sequence[Conflict]) -> ConflictError:
+def conflict_error(conflicts: Sequence[Conflict]) -> ConflictError:
     """Return the 409 for fields that other managers own, in the form that kubectl parses."""
     causes = tuple(FieldError(found.path, f"conflict with {found.text}", CONFLICT_CAUSE) for found in conflicts)
     return ConflictError(conflict_message(conflicts), details=ErrorDetails(causes=causes))

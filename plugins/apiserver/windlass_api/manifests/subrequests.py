@@ -1,6 +1,6 @@
 """Send requests to this server's own application on behalf of the caller of another request."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from urllib.parse import urlencode
 
 import orjson
@@ -21,11 +21,12 @@ class Subrequests:
         self._app = parent.context.subrequest
         self._headers = {name: parent.header(name.encode()) for name in FORWARDED_HEADERS}
 
-    async def send(self, request: HttpRequest) -> HttpResponse:
+    async def send(self, request: HttpRequest, scope_keys: Mapping[str, object] | None = None) -> HttpResponse:
         """Return a successful response. Raises the ApiError that any other response describes."""
         body = request.body or b""
         headers = {**self._headers, **request.headers}
         scope = asgi_scope(request.method, request.path, urlencode(request.params), headers, body)
+        scope.update(scope_keys or {})
         response = HttpResponse(*await call_application(self._app, scope, body))
         if response.status >= 300:
             raise error_of(response)

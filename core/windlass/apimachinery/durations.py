@@ -1,6 +1,7 @@
 """Format durations as kubectl does, and parse them as Go does."""
 
 import re
+from contextlib import suppress
 
 _MINUTE = 60
 _HOUR = 3600
@@ -56,3 +57,14 @@ def parse(text: str) -> float:
     if not rest or position != len(rest) or len(text) > 64:
         raise ValueError(f'invalid duration "{text[:64]}"')
     return sign * total
+
+
+def parse_seconds(text: str) -> float:
+    """Return the seconds of a positive duration such as `90`, `1h30m` or `7d`. Raises ValueError."""
+    in_hours = re.sub(r"^([0-9]{1,9})d", lambda days: f"{int(days[1]) * 24}h", text)
+    is_number = in_hours[-1:].isdigit() and not in_hours.strip("0123456789.")
+    with suppress(ValueError):
+        seconds = parse(f"{in_hours}s" if is_number else in_hours)
+        if seconds > 0:
+            return seconds
+    raise ValueError(f"{text!r} is not a positive duration such as 90s, 5m or 1h")

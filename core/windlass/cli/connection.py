@@ -1,7 +1,6 @@
 """How a command that is a client of the API finds its cluster."""
 
 import os
-import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -110,14 +109,10 @@ class Seconds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # gene
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         """Return the number of seconds."""
-        text = re.sub(r"^([0-9]{1,9})d", lambda days: f"{int(days[1]) * 24}h", str(value))
         try:
-            seconds = durations.parse(f"{text}s" if text[-1:].isdigit() and not text.strip("0123456789.") else text)
-        except ValueError:
-            seconds = 0
-        if seconds <= 0:
-            self.fail(f"{value!r} is not a positive duration such as 90s, 5m or 1h", param, ctx)
-        return seconds
+            return durations.parse_seconds(str(value))
+        except ValueError as error:
+            self.fail(str(error), param, ctx)
 
 
 def kubeconfig_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -6,6 +6,7 @@ Everything that this module imports is public. `windlass_kinds.objects` has the 
 from windlass.apimachinery.cloud_metadata import is_metadata_address
 from windlass.apimachinery.decoding.normal import normal_status
 from windlass.apimachinery.durations import parse as parse_duration
+from windlass.apimachinery.durations import parse_seconds
 from windlass.apimachinery.label_index import LabelIndex, Selection, SelectorIndex
 from windlass.apimachinery.meta import (
     SUFFIX_ALPHABET,
@@ -84,6 +85,7 @@ __all__ = [
     "parse_field_selector",
     "parse_label_selector",
     "parse_quantity",
+    "parse_seconds",
     "random_suffix",
     "remove_condition",
     "set_condition",

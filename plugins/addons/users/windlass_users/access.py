@@ -8,20 +8,15 @@ from windlass import NotFoundError, Obj, Resource, WindlassError
 from windlass.apis import resources as api
 from windlass.client import Client, HttpResponse
 from windlass.objects import annotations_of, labels_of
-from windlass_kinds.objects.access import CREATED_FOR, HAS_USERS, account_namespaces
+from windlass_kinds.objects.access import CREATED_FOR, account_namespaces
+from windlass_users.namespaces import MEMBER, binding_for, namespace_for
 from windlass_users.tokens import PREFIX, SYSTEM, TYPE, User, user_of
 
 QUEUES = Resource("scheduling.windlass.dev", "v1", "queues", namespaced=False)
 GRANTS = "windlass.dev/user-grants"
 """Annotation of a Queue: the namespaces that `users add` has added to it."""
-ENFORCE = "pod-security.kubernetes.io/enforce"
-LEVELS = ("restricted", "baseline", "privileged")
 READER = "view"
 """The role that can run nothing."""
-MEMBER = "windlass.dev/member"
-"""The label by which the Queues treat a Namespace like one that `users add` created."""
-PRIORITIES = "windlass.dev/priority-classes"
-"""A Namespace's annotation: the PriorityClasses that the Queues' admission lets it use."""
 
 
 async def find(client: Client, resource: Resource, name: str, namespace: str = "") -> Obj:
@@ -59,10 +54,10 @@ def _subjects(binding: Obj) -> list[tuple[str, str]]:
     return [(subject["kind"], subject["name"]) for subject in binding.get("subjects") or ()]
 
 
-async def others_in(client: Client, user: User) -> str:
+async def others_in(client: Client, user_name: str, namespace: str) -> str:
     """Return the other users and the groups that have a role in a user's namespace, or ''."""
-    bindings = (await client.list(api.ROLEBINDINGS, user.namespace))["items"]
-    others = {subject for binding in bindings for subject in _subjects(binding)} - {("User", user.name)}
+    bindings = (await client.list(api.ROLEBINDINGS, namespace))["items"]
+    others = {subject for binding in bindings for subject in _subjects(binding)} - {("User", user_name)}
     return ", ".join(sorted(name for kind, name in others if kind != "ServiceAccount"))
 
 
@@ -116,18 +111,12 @@ async def grant(client: Client, user: User, level: str | None, undo: AsyncExitSt
         await _set_grant(client, queue, user.namespace, is_granted=True)
         undo.push_async_callback(release_queues, client, user.namespace, user.queue)
     if not await find(client, api.NAMESPACES, user.namespace):
-        labels = {CREATED_FOR: user.name, HAS_USERS: "true", MEMBER: "true", ENFORCE: level or LEVELS[0]}
-        namespace = {"metadata": {"name": user.namespace, "labels": labels, "annotations": {PRIORITIES: ""}}}
-        await client.create(api.NAMESPACES, namespace)
+        await client.create(api.NAMESPACES, namespace_for(user, user.namespace, level))
         undo.push_async_callback(client.delete, api.NAMESPACES, user.namespace)
-    role = {"kind": "ClusterRole", "name": user.role}
-    subject = {"kind": "User", "name": user.name}
-    metadata = {"name": PREFIX + user.name, "labels": {CREATED_FOR: user.name}}
     found = await find(client, api.ROLEBINDINGS, PREFIX + user.name, user.namespace)
     is_bound = found and CREATED_FOR in labels_of(found) and found["roleRef"]["name"] == user.role
     if not is_bound:  # another binding of this name makes the creation fail, and is not overwritten
-        binding = {"metadata": metadata, "roleRef": role, "subjects": [subject]}
-        await client.create(api.ROLEBINDINGS, binding, user.namespace)
+        await client.create(api.ROLEBINDINGS, binding_for(user), user.namespace)
         undo.push_async_callback(client.delete, api.ROLEBINDINGS, PREFIX + user.name, user.namespace)
 
 

@@ -22,6 +22,8 @@ from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.plugin.hostfs.files import atomic_file
 from windlass_kinds.objects.access import CREATED_FOR
 from windlass_users import access, isolation, pod_security, priorities
+from windlass_users.namespaces import LEVELS, PRIORITIES
+from windlass_users.patterns import options as patterns
 from windlass_users.tokens import NAME, PREFIX, SYSTEM, TOKEN, TYPE, User, digest_of
 
 LOCAL = re.compile(r"https://(127\.|\[::1]|localhost\b|10\.243\.)")  # loopback, and the default Node address
@@ -45,7 +47,7 @@ users = click.Group("users", help="Add, list and remove users.")
 )
 @click.option(
     "--pod-security",
-    type=click.Choice(access.LEVELS),
+    type=click.Choice(LEVELS),
     help="Level of the namespace. An existing one without a level needs it.  [default: restricted]",
 )
 @click.option("--ttl", type=Seconds(), default="365d", show_default=True, help="Lifetime of the kubeconfig.")
@@ -57,9 +59,10 @@ users = click.Group("users", help="Add, list and remove users.")
     is_flag=True,
     help="Accept that the user gets the roles that are already bound to NAME, or to the namespace's ServiceAccounts.",
 )
+@patterns.pattern_options
 @plugin_options("windlass-users")
 async def add(client: Client, connection: Connection, name: str, **options: Any) -> None:
-    """Give a person a namespace, a role and a kubeconfig."""
+    """Give a person or a CI job a namespace, a role and a kubeconfig."""
     if options["ttl"] > MAX_TTL.total_seconds():
         raise click.BadParameter(f"must be at most {MAX_TTL.days}d", param_hint="--ttl")
     if not NAME.fullmatch(name):
@@ -70,13 +73,14 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
     user = replace(stored or User(name, name, "edit", ""), **given)
     if stored and user != stored:
         raise WindlassError(f"user {name} exists with another namespace, role or Queue; remove the user first")
+    user = patterns.with_pattern(user, options)
     written = TOKEN.search(path.read_text(errors="replace")) if path.is_file() else None
     exists = path.exists()
     if exists and not (written and digest_of(written[0]) == user.digest):
         raise WindlassError(f"{path} exists, and is not the current kubeconfig of {name}; delete it, or pass --output")
     keeps_token = bool(user.digest) and not options["renew"]
     has_settings = options["isolate"] is not None or options["priority"] or options["pod_security"]
-    is_adjustment = has_settings and not options["output"]
+    is_adjustment = (has_settings or user != stored) and not options["output"]
     # Only the token's hash is stored, so its kubeconfig cannot be written again.
     if keeps_token and not (exists or is_adjustment):
         raise WindlassError(f"user {name} exists; --renew issues a new kubeconfig and revokes the old one")
@@ -84,10 +88,15 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
     namespace = await access.find(client, NAMESPACES, user.namespace)
     level = await pod_security.level_to_set(client, namespace, user, options) if namespace else ""
     await priorities.check_priorities(client, options["priority"])
+    await patterns.check_quota(client, user)
     servers = await _servers(client, connection, options["server"])
     async with AsyncExitStack() as undo:
         if keeps_token:
             settings = await _grant(client, user, namespace, level, options, undo)
+            if user != stored:
+                # Not the token's hash, which a concurrent `remove` may have revoked.
+                data = {key: value for key, value in asdict(user).items() if key not in ("digest", "expires")}
+                await client.patch(SECRETS, PREFIX + name, {"stringData": data}, SYSTEM)
             result = f"{path if exists else 'the kubeconfig'} is unchanged; --renew issues a new one"
         else:
             expires = rfc3339(datetime.now(UTC) + timedelta(seconds=options["ttl"]))
@@ -103,6 +112,7 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
                 await client.patch(SECRETS, PREFIX + name, {"stringData": asdict(user)}, SYSTEM)
             result = f"wrote {path} for {servers[0]}" + ("; earlier ones are revoked" if stored else "")
         undo.pop_all()
+    settings += await patterns.grant(client, user)
     queue = f", with Queue {user.queue}" if user.queue else ""
     click.echo(f"user {name} has the role {user.role} in namespace {user.namespace}{queue}, until {user.expires}")
     for line in (*settings, result):
@@ -190,13 +200,18 @@ async def list_users(client: Client) -> None:
             expiry = "<incomplete>"
         elif user.expires <= now:
             expiry += " (expired)"
-        rows.append((user.name, user.namespace, user.role, user.queue or "<none>", expiry))
+        namespaces = ",".join(filter(None, (user.namespace, user.pattern)))
+        rows.append((user.name, namespaces, user.role, user.queue or "<none>", expiry))
     click.echo("\n".join(Columns().align(rows)))
 
 
 @users.command()
 @click.argument("name")
-@click.option("--delete-namespace", is_flag=True, help="Also delete the namespace that `add` created, with its data.")
+@click.option(
+    "--delete-namespace",
+    is_flag=True,
+    help="Also delete the namespaces that `add` and the user created, with their data.",
+)
 @plugin_options("windlass-users")
 async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
     """End a user's access at once. The namespace and its data stay."""
@@ -204,7 +219,7 @@ async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
     if not user:
         raise WindlassError(f"there is no user {name}; `windlass users list` shows those that `users add` created")
     namespace = await access.find(client, NAMESPACES, user.namespace)
-    others = await access.others_in(client, user)
+    others = await access.others_in(client, name, user.namespace)
     shared = f"also used by {others}" if others else "not from `windlass users add`"
     is_own = not others and (not namespace or CREATED_FOR in labels_of(namespace))
     if delete_namespace and not is_own:
@@ -213,13 +228,14 @@ async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
     await client.patch(SECRETS, PREFIX + name, {"stringData": {"digest": ""}}, SYSTEM)
     click.echo(f"the kubeconfig of {name} is revoked, and its open sessions are closed")
     await client.delete_collection(ROLEBINDINGS, user.namespace, label_selector=f"{CREATED_FOR}={name}")
+    await patterns.revoke(client, user, delete=delete_namespace)
     if not others:
         for line in await access.release_queues(client, user.namespace):
             click.echo(line)
     if is_own and namespace and not is_being_deleted(namespace):
         # The user may have kept a token of one of these accounts.
         await access.revoke_account_tokens(client, user.namespace)
-        if annotations_of(namespace).get(access.PRIORITIES):
+        if annotations_of(namespace).get(PRIORITIES):
             await priorities.set_priorities(client, user.namespace, "")
             click.echo(f"namespace {user.namespace} is no longer granted any priority")
     state = "are revoked" if is_own else f"stay valid, because it is {shared}"

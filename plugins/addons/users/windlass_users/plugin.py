@@ -1,10 +1,12 @@
 """The built-in plugin `windlass-users`. Every process loads this module, so it imports the others on demand."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pkgutil import resolve_name
+from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass.lazy_names import builder
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_users.command_table import COMMANDS
@@ -14,20 +16,63 @@ NAME = "user-tokens"
 TOKENS = "windlass_users.tokens:Tokens"
 ISSUING_GUARD = "windlass_users.issuing:IssuingGuard"
 OPEN_REQUESTS = "windlass_users.open_requests:OpenRequests"
+PATTERNS = "namespace-patterns"
+NAMESPACE_ADMISSION = "WindlassPatternNamespaces"
+CONTENT_ADMISSION = "WindlassPatternGuards"
 
 
-def _server_hook(target: str, description: str) -> Callable[[], object]:
-    """Return a hook implementation that registers the server's one instance of the class `target`."""
-
-    def register() -> object:
-        return [ServerRegistration(NAME, lambda server: server.shared(resolve_name(target)), description)]
-
-    return hookimpl(register)
+def _shared(name: str, target: str, description: str) -> ServerRegistration[Any]:
+    """Return the registration of the server's one instance of the class `target`."""
+    return ServerRegistration(name, lambda server: server.shared(resolve_name(target)), description)
 
 
-register_commit_wrappers = _server_hook(ISSUING_GUARD, "requires `impersonate` to issue a user's token")
-register_middleware = _server_hook(OPEN_REQUESTS, "tracks the users' open requests")
-register_server_controllers = _server_hook(OPEN_REQUESTS, "ends the open requests of a revoked token")
+@hookimpl
+def register_commit_wrappers() -> Sequence[ServerRegistration[Any]]:
+    """Register the guards of issuing a token and of creating a namespace."""
+    return [
+        _shared(NAME, ISSUING_GUARD, "requires `impersonate` to issue a user's token"),
+        _shared(PATTERNS, "windlass_users.patterns.creation:Creation", "limits and prepares a user's new namespaces"),
+    ]
+
+
+@hookimpl
+def register_middleware() -> Sequence[ServerRegistration[Any]]:
+    """Register the tracking of requests, and the responses for absent namespaces."""
+    return [
+        _shared(NAME, OPEN_REQUESTS, "tracks the users' open requests"),
+        _shared(PATTERNS, "windlass_users.patterns.absent:AbsentNamespaces", "reports that a namespace is absent"),
+    ]
+
+
+@hookimpl
+def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
+    """Register the ends of requests and of namespaces."""
+    return [
+        _shared(NAME, OPEN_REQUESTS, "ends the open requests of a revoked token"),
+        _shared(PATTERNS, "windlass_users.patterns.controller:PatternController", "deletes namespaces at their end"),
+    ]
+
+
+@hookimpl
+def register_admission_plugins() -> Sequence[DriverRegistration]:
+    """Register the rules for the namespaces that users create."""
+    namespaces = builder("windlass_users.patterns.namespace_admission:NamespaceAdmission", takes_context=False)
+    contents = builder("windlass_users.patterns.content_admission:ContentAdmission", takes_context=False)
+    return [
+        DriverRegistration(NAMESPACE_ADMISSION, namespaces, "keeps a user to the namespaces that it has created"),
+        DriverRegistration(CONTENT_ADMISSION, contents, "keeps the quota and the isolation of such a namespace"),
+    ]
+
+
+@hookimpl
+def register_authorizers() -> Sequence[DriverRegistration]:
+    """Register the permission to create namespaces. Nobody has it without the parts that guard them."""
+    guards = [
+        *(f"admission_plugins/{name}" for name in (NAMESPACE_ADMISSION, CONTENT_ADMISSION, "PodSecurity")),
+        *(f"commit_wrappers/{name}" for name in (PATTERNS, "quota")),
+    ]
+    build = builder("windlass_users.patterns.authorizer:PatternAuthorizer", takes_context=False)
+    return [DriverRegistration(PATTERNS, build, "lets a user manage the namespaces of its pattern", requires=guards)]
 
 
 @hookimpl

@@ -9,7 +9,8 @@ import click
 from windlass import ApiError, Obj, WindlassError
 from windlass.client import Client
 from windlass.objects import labels_of
-from windlass_users.access import ENFORCE, READER, set_label
+from windlass_users.access import READER, set_label
+from windlass_users.namespaces import ENFORCE
 from windlass_users.tokens import User
 
 WARNING = re.compile(r'299 - ("(?:[^"\\]|\\.)*")')

@@ -7,7 +7,8 @@ from windlass import WindlassError
 from windlass.apis import resources as api
 from windlass.client import Client
 from windlass.objects import annotations_of
-from windlass_users.access import PRIORITIES, find
+from windlass_users.access import find
+from windlass_users.namespaces import PRIORITIES
 from windlass_users.tokens import User
 
 

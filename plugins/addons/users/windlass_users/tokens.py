@@ -31,6 +31,13 @@ class User:
     queue: str
     digest: str = ""
     expires: str = ""
+    pattern: str = ""
+    """The names of the namespaces that the user may create, such as `pr-*`. The other fields apply to those."""
+    level: str = ""
+    max_namespaces: str = ""
+    namespace_ttl: str = ""
+    quota: str = ""
+    """The amounts that differ from the default quota, in JSON."""
 
 
 def user_of(secret: ObjView) -> User:

@@ -20,6 +20,7 @@ from windlass.apis.resources import CONFIGMAPS, NODES, PODS, SECRETS, SERVICEACC
 from windlass.client import Client, load_kubeconfig
 from windlass_kinds.objects.access import HAS_USERS, isolation_of
 from windlass_users import access
+from windlass_users.namespaces import ENFORCE, MEMBER, PRIORITIES
 from windlass_users.tokens import Tokens, digest_of
 
 pytestmark = pytest.mark.windlass(nodes=0, scheduler=False, controllers=["namespace", "clusterrole-aggregation"])
@@ -118,8 +119,8 @@ def test_a_user_is_added_listed_and_removed(cluster, run, name):
     for resource, namespace in ((NODES, ""), (PODS, "default"), (SECRETS, "kube-system")):
         with pytest.raises(ForbiddenError):
             call(name, lambda client: client.list(resource, namespace))  # noqa: B023
-    assert cluster.get("namespaces", name)["metadata"]["labels"][access.ENFORCE] == "restricted"
-    assert cluster.get("namespaces", name)["metadata"]["labels"][access.MEMBER] == "true"
+    assert cluster.get("namespaces", name)["metadata"]["labels"][ENFORCE] == "restricted"
+    assert cluster.get("namespaces", name)["metadata"]["labels"][MEMBER] == "true"
     assert re.search(rf"^{name} +{name} +edit +<none> +\d+-\S+Z$", run("list"), re.MULTILINE)
 
     assert f"namespace {name} stays" in run(f"remove {name}")
@@ -390,7 +391,7 @@ def test_an_existing_namespace_needs_a_level_unless_the_user_only_reads(cluster,
     output = run(f"add {name} -n {name} --isolate")
     assert 'app: privileged (container "main"' in output
     assert "now has the Pod Security level baseline" in output
-    assert cluster.get("namespaces", name)["metadata"]["labels"][access.ENFORCE] == "baseline"
+    assert cluster.get("namespaces", name)["metadata"]["labels"][ENFORCE] == "baseline"
     entry = f"/api/v1/namespaces/{name}/pods/app/exec"
     with pytest.raises(ForbiddenError, match='enter a pod that violates PodSecurity "baseline": privileged'):
         call(name, lambda client: client.raw("POST", entry, params={"command": "id", "stdout": "true"}))
@@ -402,7 +403,7 @@ def test_an_existing_namespace_needs_a_level_unless_the_user_only_reads(cluster,
 )
 def test_the_default_level_of_the_cluster_is_enough(windlass_cluster, run, name):
     run(f"add {name} -n default", kubeconfig=windlass_cluster.kubeconfig)
-    assert access.ENFORCE not in windlass_cluster.get("namespaces", "default")["metadata"]["labels"]
+    assert ENFORCE not in windlass_cluster.get("namespaces", "default")["metadata"]["labels"]
 
 
 def test_the_cluster_wide_roles_of_service_accounts_are_not_given_silently(cluster, run, name):
@@ -465,7 +466,7 @@ def test_priorities_are_replaced_kept_and_removed_with_the_user(cluster, run, na
         ("remove", ""),
     ):
         run(f"{line} {name}")
-        assert cluster.get("namespaces", name)["metadata"]["annotations"][access.PRIORITIES] == expected
+        assert cluster.get("namespaces", name)["metadata"]["annotations"][PRIORITIES] == expected
 
 
 def test_a_node_that_cannot_isolate_is_named(cluster, run, name):

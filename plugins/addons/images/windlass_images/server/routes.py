@@ -5,6 +5,7 @@ import errno
 import re
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import aclosing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -187,8 +188,25 @@ async def _get_blob(call: Call) -> None:
     call.resp.stream = read_pieces(path, start, end)
 
 
+async def _file_to_mount(call: Call, digest: str) -> Path | None:
+    """Return a blob's file in the repository `from`, if it is there and the user may pull it."""
+    namespace, _, name = (call.req.get_param("from") or "").partition("/")
+    source = PushedReference(namespace, name, digest=digest)
+    if PushedReference.parse(str(source)) != source:
+        return None
+    server = call.repositories.server
+    try:
+        server.authorize(_attributes(call.req.context.user, PULL, namespace))
+        repositories = await Repositories.of(server, call.repositories.blobs.root, namespace)
+        path = await repositories.blob_file(digest)
+    except ForbiddenError, NotFoundError, UnknownContentError:  # the protocol then has the client upload it
+        return None
+    await on_disk(repositories.blobs.renew, [digest])
+    return path
+
+
 async def _start_upload(call: Call) -> None:
-    """Start an upload. A request to mount a blob finds only those of the same namespace."""
+    """Start an upload, or mount a blob. That of another namespace is copied, so that it counts towards the limits."""
     blobs = call.repositories.blobs
     mounted = _digest_parameter(call.req, "mount")
     digest = _digest_parameter(call.req, "digest")
@@ -197,8 +215,16 @@ async def _start_upload(call: Call) -> None:
     found = await on_disk(blobs.renew, [mounted]) if mounted else {}
     if mounted in found:
         call.respond_created("blobs", mounted)
-    else:
+        return
+    source = await _file_to_mount(call, mounted) if mounted else None
+    if source is None:
         await _receive(call, await call.repositories.with_space(blobs.start_upload), digest)
+        return
+    size = (await on_disk(source.stat)).st_size
+    upload = await call.repositories.with_space(blobs.start_upload)
+    async with aclosing(read_pieces(source, 0, size)) as pieces:
+        await receive(upload, pieces, mounted, call.repositories.with_space)
+    call.respond_created("blobs", mounted)
 
 
 async def _continue_upload(call: Call) -> None:
@@ -246,6 +272,12 @@ OPERATIONS: dict[tuple[str, str | None], tuple[tuple[str, str], Callable[[Call],
     ("DELETE", "upload"): (PUSH, _inspect_or_cancel_upload),
 }
 """By method and endpoint: the verb and the subresource that are authorized, and the handler."""
+
+
+def _attributes(user: UserInfo, permission: tuple[str, str], namespace: str) -> Attributes:
+    verb, subresource = permission
+    group, version, plural, _ = PUSHED_IMAGES
+    return Attributes(user, verb, group, version, plural, subresource, namespace)
 
 
 def _reference_in(endpoint: re.Match[str], *, is_push: bool) -> PushedReference:
@@ -338,10 +370,8 @@ class Routes:
         await handle(Call(req, resp, repositories, reference, endpoint["upload"]))
 
     async def _authorize(self, user: UserInfo, permission: tuple[str, str], reference: PushedReference) -> None:
-        verb, subresource = permission
-        group, version, plural, _ = PUSHED_IMAGES
         try:
-            self._server.authorize(Attributes(user, verb, group, version, plural, subresource, reference.namespace))
+            self._server.authorize(_attributes(user, permission, reference.namespace))
         except ForbiddenError:
             if permission != PULL or not is_node(user):
                 raise

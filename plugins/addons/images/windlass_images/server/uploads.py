@@ -1,6 +1,6 @@
 """Moves blobs between the network and the disk, a piece at a time."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 from windlass_images.server.blobs import Upload, on_disk
@@ -32,7 +32,7 @@ async def receive(
         await on_disk(lambda: upload.close(discard=has_failed))
 
 
-async def read_pieces(path: Path, start: int, end: int) -> AsyncIterator[bytes]:
+async def read_pieces(path: Path, start: int, end: int) -> AsyncGenerator[bytes]:
     """Yield a file's content from `start` to before `end`."""
     with await on_disk(lambda: path.open("rb")) as file:
         file.seek(start)

@@ -57,6 +57,11 @@ def test_an_archive_is_pushed_run_listed_and_deleted(cluster, images, tmp_path):
     run_pod(cluster, "thief", reference, "kube-public")
     cluster.wait_for("pods", "thief", lambda pod: "belongs to" in json.dumps(pod["status"]), namespace="kube-public")
 
+    promoted = images("promote", "web:1", "--to", "production", "--create-namespace").stdout.strip()
+    assert promoted == reference.replace("/default/", "/production/")
+    run_pod(cluster, "web", promoted, "production")
+    cluster.wait_for("pods", "web", lambda pod: pod["status"]["phase"] == "Running", namespace="production")
+
     listed = [line.split()[0] for line in images("list", "--pushed").stdout.splitlines()]
     assert listed == ["IMAGE", "windlass.internal/default/web:1", reference]
     with pytest.raises(WindlassError, match="--force"):

@@ -132,7 +132,7 @@ def _push_imported(connection: Connection, archive: Path) -> None:
 
 @click.command()
 @click.argument("names", nargs=-1, required=True, metavar="NAME[:TAG|@DIGEST]...")
-@click.option("--force", is_flag=True, help="Delete an image even if a workload or an old revision uses it.")
+@click.option("--force", is_flag=True, help="Delete an image even if a workload, an old revision or a release uses it.")
 @click.option("--imported", is_flag=True, help="Delete imported images, from the cluster and from every node.")
 @namespace_option
 @plugin_options("windlass-images")

@@ -19,7 +19,7 @@ from windlass_images.imported.listing import list_imports
 from windlass_images.imported.names import NAMESPACE, TOMBSTONE, repository_of
 from windlass_images.imported.storing import delete_platform, with_name
 from windlass_images.pushing import push_image
-from windlass_images.workloads import WORKLOADS
+from windlass_images.workloads import WORKLOADS, list_releases
 from windlass_oci.content import normal_name
 
 IMAGE_FIELD = re.compile(r'"(?:image|reference)":\s*"([^"]+)"')
@@ -35,7 +35,7 @@ async def delete_import(client: Client, name: str, *, force: bool, later: Collec
     name = normal_name(name)
     stored = [platform for found in await list_imports(client.transport, name) for platform in found.digests]
     if not force and name in await _used_names(client):
-        raise ConflictError(f"a workload or an old revision uses {name}; to delete it anyway, pass --force")
+        raise ConflictError(f"a workload, an old revision or a release uses {name}; to delete it anyway, pass --force")
     if stored:
         await _leave_tombstone(client, name)
     for platform in stored:
@@ -66,6 +66,9 @@ async def _used_names(client: Client) -> set[str]:
             with suppress(NotFoundError):  # the kind's plugin is blocked
                 listed = await client.raw("GET", f"{prefix}/{plural}")
                 names.update(map(normal_name, IMAGE_FIELD.findall(listed.body.decode())))
+    with suppress(NotFoundError):
+        for release in await list_releases(client):
+            names.update(map(normal_name, release["spec"].get("images") or ()))
     return names
 
 

@@ -20,6 +20,7 @@ from windlass_images.server.errors import InvalidContentError, QuotaError, Short
 from windlass_images.server.kinds import SUBJECT, reference_of
 from windlass_images.server.manifests import MAX_MANIFEST_BYTES, architectures_of, contents_of
 from windlass_images.server.reclaiming import Reclaimer
+from windlass_images.server.released import history_after_push
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
@@ -195,6 +196,9 @@ class Repositories:
     async def _write_record(self, reference: PushedReference, spec: Obj, annotations: Mapping[str, str]) -> None:
         """Replace a PushedImage. That clears `unusedSince`, so a collection that is under way cannot delete it."""
         tag = {"tag": reference.tag} if reference.tag else {}
+        replaced = await self.record(reference) if reference.tag else None
+        if replaced is not None:
+            annotations = {**annotations, **await history_after_push(self.server.client, reference, replaced, spec)}
         metadata = {"name": reference.record_name, "namespace": self.namespace, "annotations": dict(annotations)}
         record = {"metadata": metadata, "spec": {**spec, **tag, "repository": reference.name}}
         try:
@@ -214,7 +218,9 @@ class Repositories:
         keeps_digest = reference.tag and (pinned in used or names - {reference, pinned})
         deleted = {reference} if keeps_digest else names
         if deleted & used and not force:
-            raise ConflictError(f"a workload or an old revision uses {reference}; to delete it anyway, pass --force")
+            raise ConflictError(
+                f"a workload, an old revision or a release uses {reference}; to delete it anyway, pass --force"
+            )
         for name in deleted:
             with suppress(NotFoundError):
                 await self.server.client.delete(PUSHED_IMAGES, name.record_name, self.namespace)

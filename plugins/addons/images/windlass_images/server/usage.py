@@ -11,15 +11,16 @@ from windlass.objects import annotations_of
 from windlass_images.references import REFERENCE, PushedReference
 from windlass_images.server.imports import imported_name
 from windlass_images.server.kinds import SUBJECT, reference_of
+from windlass_images.server.released import released_references
 from windlass_images.workloads import WORKLOADS
 
 
 async def find_references(client: Client, namespace: str) -> set[PushedReference]:
-    """Return every reference in the namespace's workloads, their old revisions and their pods. Raises ApiError.
+    """Return every reference in the namespace's workloads, their old revisions, their pods and kept releases.
 
-    The objects are searched as text, so a reference counts in any field, such as a pod's status or a variable.
+    Workloads are searched as text, so a reference counts in any field, such as a pod's status. Raises ApiError.
     """
-    found: set[PushedReference] = set()
+    found = await released_references(client, namespace)
     for prefix, plurals in WORKLOADS.items():
         for plural in plurals:
             try:

@@ -155,7 +155,8 @@ def test_one_apply_creates_a_guarded_namespace_and_its_objects(cluster, ci, opti
     assert ci.first not in active(cluster)
 
 
-def test_compose_deploys_to_a_new_namespace(cluster, ci):
+def test_compose_deploys_to_a_new_namespace(cluster, ci, monkeypatch):
+    monkeypatch.setattr("windlass_compose.facts.inspection.RESPONSE_SECONDS", 0)  # no node inspects the image
     ci.add()
     services = {"web": {"image": "nginx", "ports": ["8080:80"], "networks": ["default", "proxy"]}}
     Path("compose.yaml").write_text(json.dumps({"services": services, "networks": {"proxy": {"external": True}}}))

@@ -8,15 +8,18 @@ from windlass.apimachinery.parsing.jsonparse import Parsed
 from windlass.apimachinery.parsing.scalars import plain_value, scalar_value
 from windlass.apimachinery.parsing.yamlparse import Budget, Document, Position, parse_untyped_documents, parse_yaml
 from windlass.apimachinery.parsing.yamlwrite import to_yaml
-from windlass.config.text import EncodingError, decode_text
+from windlass.config.text import KEEP_ENCRYPTED, EncodingError, decode_text, decrypted, is_encrypted
 
 __all__ = [
+    "KEEP_ENCRYPTED",
     "Budget",
     "Document",
     "EncodingError",
     "Parsed",
     "Position",
     "decode_text",
+    "decrypted",
+    "is_encrypted",
     "parse_untyped_documents",
     "parse_yaml",
     "plain_value",

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from windlass.config.text import read_start
+from windlass.config.text import decrypted, may_have_ciphertext, read_start
 from windlass.errors import BadRequestError, ConfigError
 
 if TYPE_CHECKING:
@@ -22,6 +22,7 @@ MAX_FILE_BYTES = 9 * 2**20
 HEAD_BYTES = 64 * 1024
 MAX_PARSED_VALUES = 2_000_000
 MAX_PARSED_BYTES = 64 * 2**20
+KUSTOMIZE_OUTPUT = "<kustomize>"
 NO_FORMAT = (
     "if this is not a manifest, the plugin for its format is not loaded; see `windlass plugins list`\n"
     "a Compose file needs the plugin windlass-compose, which comes with the full Windlass"
@@ -73,7 +74,40 @@ def path_options(*, required: bool, what: str = "A manifest or Compose file") ->
 
 
 def read_files(paths: Sequence[str], *, recursive: bool = False) -> dict[str, bytes]:
-    """Return the contents of files, directories and `-`, by name and in order. Raises ConfigError."""
+    """Return the contents of files, directories and `-`, by name and in order. Raises WindlassError.
+
+    What sops has encrypted is decrypted.
+    """
+    return decrypt_files(read_as_stored(paths, recursive=recursive))
+
+
+def decrypt_files(files: Mapping[str, bytes], *, names_only: bool = False) -> dict[str, bytes]:
+    """Return files without sops' ciphertext. Raises WindlassError.
+
+    With `names_only`, a manifest is decrypted only if its objects cannot be identified otherwise.
+    """
+    return {
+        name: _decrypt(name, content, names_only=names_only) if may_have_ciphertext(content) else content
+        for name, content in files.items()
+    }
+
+
+def _decrypt(name: str, content: bytes, *, names_only: bool) -> bytes:
+    from windlass.apimachinery.parsing.yamlparse import Budget  # noqa: PLC0415 - most files are not encrypted
+    from windlass.cli.encrypted_manifests import decrypt_manifests, reject_ciphertext  # noqa: PLC0415
+    from windlass.plugin.converting import is_manifest  # noqa: PLC0415
+
+    if not is_manifest(content):
+        return decrypted(name, content)
+    budget = Budget(MAX_PARSED_VALUES, MAX_PARSED_BYTES)
+    plain = decrypt_manifests(name, content, budget, names_only=names_only, is_built=name == KUSTOMIZE_OUTPUT)
+    if not names_only:
+        reject_ciphertext(name, plain, budget)
+    return plain
+
+
+def read_as_stored(paths: Sequence[str], *, recursive: bool = False) -> dict[str, bytes]:
+    """Like `read_files`, but decrypt nothing. Raises ConfigError."""
     files: dict[str, bytes] = {}
     for path in dict.fromkeys(paths):
         found = read_path(path, recursive=recursive)
@@ -96,7 +130,7 @@ def read_path(path: str, *, recursive: bool) -> dict[str, bytes]:
     if isinstance(path, Kustomization):
         from windlass.cli.kubectl.kustomize import build  # noqa: PLC0415 - only -k needs it
 
-        return {"<kustomize>": _within_limit("<kustomize>", build(path, MAX_FILE_BYTES + 1), MAX_FILE_BYTES)}
+        return {KUSTOMIZE_OUTPUT: _within_limit(KUSTOMIZE_OUTPUT, build(path, MAX_FILE_BYTES + 1), MAX_FILE_BYTES)}
     if path == "-":
         return {"<stdin>": _within_limit("<stdin>", sys.stdin.buffer.read(MAX_FILE_BYTES + 1), MAX_FILE_BYTES)}
     if path.startswith(("http://", "https://")):

@@ -19,7 +19,8 @@ from windlass.cli.manifest_files import (
     FilesTooLargeError,
     Kustomization,
     add_files,
-    read_files,
+    decrypt_files,
+    read_as_stored,
     read_heads,
     read_path,
     subdirectories,
@@ -157,10 +158,11 @@ def _convert(
     files: dict[str, bytes] = {}
     for path in dict.fromkeys(paths):
         if isinstance(path, Kustomization):
-            return read_files(paths), Conversion(())
+            return decrypt_files(read_as_stored(paths), names_only=request.is_deletion), Conversion(())
         is_directory = path != "-" and os.path.isdir(path)  # noqa: PTH112 - Path.is_dir raises if a parent is unreadable
-        found = _read_directory(path, formats, recursive=recursive) if is_directory else read_files([path])
+        found = _read_directory(path, formats, recursive=recursive) if is_directory else read_as_stored([path])
         add_files(files, found)
+    files = decrypt_files(files, names_only=request.is_deletion)
     name = None if _are_manifests(files) and not request.options else formats().choose(files, request.options)
     if name is None:
         return files, Conversion(())
@@ -175,7 +177,8 @@ def _convert(
         converted, conversion = run(lambda client: formats().convert(name, replace(request, client=client)))
     for warning in conversion.warnings:
         _warn(warning)
-    return converted, conversion
+    # Ciphertext may have come from a variable.
+    return decrypt_files(converted, names_only=request.is_deletion), conversion
 
 
 def _are_manifests(files: Mapping[str, bytes]) -> bool:
@@ -253,17 +256,17 @@ def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: boo
             if has_third_parties(_plugins_config().directories):
                 for skipped in _format_files(directory, formats(), recursive=recursive):
                     _warn(f"{skipped} is skipped; submit it with a separate command")
-        return listed if is_complete else read_files([path], recursive=recursive)
+        return listed if is_complete else read_as_stored([path], recursive=recursive)
     if chosen := _chosen_files(directory, formats()):
         report(f"using {', '.join(chosen)}", err=True)
         for skipped in manifests:
             _warn(f"{skipped} is skipped; submit manifests with a separate command")
-        return read_files(chosen)
+        return read_as_stored(chosen)
     # Files that only happen to share a directory must not be merged.
     claimed = chain(*formats().claims(listed).values(), _format_files(directory, formats(), recursive=recursive))
     if first := next(claimed, None):
         raise ConfigError(f"{first} is not a manifest; submit it separately, with `-f {first}`")
-    return listed if listed and is_complete else read_files([path], recursive=recursive)
+    return listed if listed and is_complete else read_as_stored([path], recursive=recursive)
 
 
 def _chosen_files(directory: Path, formats: Formats) -> list[str]:

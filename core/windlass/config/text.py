@@ -2,7 +2,7 @@
 
 Editors and shells save the same text in several ways. Notepad adds a byte order mark, `>` in Windows PowerShell writes
 UTF-16, and Git may check files out with CRLF. Every reader of such a file goes through this module, so that all of
-these forms give the same result.
+these forms give the same result. A command passes a file that may have secrets through `decrypted` first.
 """
 
 import io
@@ -20,6 +20,10 @@ _PASTED = (
 )
 _BOM = "\ufeff"
 _DOS_END_OF_FILE = "\x1a"
+_CIPHERTEXT_STARTS = (b"ENC[AES256_GCM,", b"RU5DW0FFUzI1Nl9HQ00s", b"VOQ1tBRVMyNTZfR0NN", b"TkNbQUVTMjU2X0dDTSxk")
+"""How sops begins a value: as text, and in base64 at each of the three offsets."""
+KEEP_ENCRYPTED = "windlass.dev/keep-encrypted"
+"""The annotation of an object that is meant to be stored with sops' ciphertext."""
 
 
 class EncodingError(WindlassError):
@@ -43,6 +47,36 @@ def decode_text(data: bytes) -> str:
         raise EncodingError(f"line {line}: found a NUL byte; the file is binary or mixes encodings; save it as UTF-8")
     # `cat a b` leaves the second file's mark at the start of a line.
     return text.lstrip(_BOM).replace(f"\n{_BOM}", "\n").removesuffix(_DOS_END_OF_FILE)
+
+
+def may_have_ciphertext(data: bytes) -> bool:
+    """Return whether sops' ciphertext may be in a file, also as base64. It is quick, and imports nothing."""
+    joined = data.translate(None, b"\0 \t\r\n")  # for UTF-16 and wrapped base64
+    return any(start in joined for start in _CIPHERTEXT_STARTS)
+
+
+def is_encrypted(data: bytes) -> bool:
+    """Return whether a file is text with a value that sops has encrypted."""
+    if not may_have_ciphertext(data):
+        return False
+    from windlass.config.sops import has_ciphertext  # noqa: PLC0415 - it imports subprocess
+
+    try:
+        return has_ciphertext(decode_text(data))
+    except EncodingError:  # such as an archive that contains an encrypted file
+        return False
+
+
+def decrypted(name: str, data: bytes) -> bytes:
+    """Return a file's content, which the `sops` program decrypts if it is encrypted. Blocks, and is for commands only.
+
+    Raises ConfigError, whose message starts with `name`.
+    """
+    if not is_encrypted(data):
+        return data
+    from windlass.config.sops import decrypt  # noqa: PLC0415 - as above
+
+    return decrypt(name, decode_text(data))
 
 
 def read_start(path: Path, max_bytes: int) -> bytes:

@@ -9,6 +9,7 @@ from windlass.apimachinery.parsing.yamlparse import Budget, parse_yaml
 from windlass.auth.token_file import read_token_file
 from windlass.client.kubeconfig import Kubeconfig
 from windlass.config import load_config
+from windlass.config.text import decrypted
 from windlass.errors import ConfigError, WindlassError
 from windlass_cli.toolkit.inputs import read_data
 from windlass_hostagent.static.manifest import read_manifest
@@ -59,7 +60,11 @@ READERS = {
     "json-static-pod": (JSON_POD, static_pod_args, ["café"]),
     "configuration": ('[plugins]\nblocked = ["café"]\n', lambda path: load_config(path).plugins.blocked, ("café",)),
     "tokens": ("s3cret,café,1\n", lambda path: read_token_file(path)["s3cret"].name, "café"),
-    "env-file": ("A=café\nB=\n", lambda path: read_data([], [], [str(path)]), {"A": "café".encode(), "B": b""}),
+    "env-file": (
+        "A=café\nB=\n",
+        lambda path: read_data([], [], [str(path)], decrypted),
+        {"A": "café".encode(), "B": b""},
+    ),
     "requirements": ("café\n", sources.read_text, "café\n"),
     "kubeconfig": (KUBECONFIG, lambda path: Kubeconfig([path]).namespace, "café"),
 }

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 import click
 
 from windlass import Obj, WindlassError
-from windlass.cli.manifest_files import parse_files, read_files
+from windlass.cli.manifest_files import decrypt_files, parse_files, read_as_stored
 from windlass.cli.toolkit.command import given_namespace, report
 from windlass.cli.toolkit.scope import Scope
 from windlass.cli.toolkit.targets import Target, parse_targets
@@ -29,7 +29,7 @@ def _listed_in(scope: Scope, paths: Sequence[str]) -> list[Target]:
     """Return the objects that manifest files list."""
     recursive = click.get_current_context().params["recursive"]
     try:
-        manifests = parse_files(read_files(paths, recursive=recursive))
+        manifests = parse_files(decrypt_files(read_as_stored(paths, recursive=recursive), names_only=True))
     except BadRequestError as error:
         error.hint = (
             "this takes only manifests; `windlass apply -f FILE --print` converts a Compose file or another format"

@@ -14,6 +14,7 @@ from windlass.errors import ApiError, NotFoundError, WindlassError
 from windlass_compose.facts.inspection import Inspection
 from windlass_compose.image_names import builders, built_names, canonical, name_of
 from windlass_compose.loading import ComposeError, Project
+from windlass_compose.local_files import LocalFiles
 from windlass_compose.naming.catalog import LATEST, Catalog, Stored
 from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image, remove_tag, restoring_tags
 from windlass_compose.translation.placement import required_labels
@@ -285,13 +286,19 @@ class _Builds:
         """Return the options for a build's secrets, and the variables that they refer to."""
         options = []
         variables = {}
+        local = LocalFiles(Path(self.project.directory), {})
         for number, use in enumerate(build.get("secrets", ())):
             secret = self.project.model["secrets"][use["source"]]
-            if secret.get("file"):
+            # Under its own name, a variable such as DOCKER_HOST would change what the command does.
+            variable = f"WINDLASS_BUILD_SECRET_{number}"
+            if secret.get("file") and Path(secret["file"]).is_file() and local.is_encrypted(secret["file"]):
+                variables[variable] = os.fsdecode(local.decrypt(secret["file"]))
+                if "\0" in variables[variable]:
+                    raise ComposeError(f"the secret {use['source']} is encrypted and binary; a build takes only text")
+                source = f"env={variable}"
+            elif secret.get("file"):
                 source = f"src={secret['file']}"
             elif secret.get("environment") in self.project.variables:
-                # Under its own name, a variable such as DOCKER_HOST would change what the command does.
-                variable = f"WINDLASS_BUILD_SECRET_{number}"
                 variables[variable] = self.project.variables[secret["environment"]]
                 source = f"env={variable}"
             else:

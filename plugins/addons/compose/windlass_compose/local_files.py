@@ -5,10 +5,13 @@ import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from windlass.documents import decrypted, is_encrypted
 from windlass_compose.translation.inputs import Contents, LocalFile, LocalTree
 
 ENTRY_BYTES = 1024
 """What a file costs in an archive besides its content."""
+MAX_ENCRYPTED_BYTES = 32 << 20
+"""Larger paths are data, and are not searched for ciphertext."""
 PLACEHOLDERS = (".gitkeep", ".gitignore", ".keep")
 
 
@@ -18,6 +21,7 @@ class LocalFiles:
     def __init__(self, directory: Path, environment: Mapping[str, str]) -> None:
         self.directory = str(directory)
         self._environment = environment
+        self._is_encrypted: dict[str, bool] = {}
 
     def variable(self, name: str) -> str | None:
         """Return a variable's value, or None if it is not set."""
@@ -64,6 +68,20 @@ class LocalFiles:
             name = "/".join(found.relative_to(root).parts)
             files.append(LocalFile(name, content, status.st_mode, (status.st_uid, status.st_gid)))
         return LocalTree(is_directory, files)
+
+    def is_encrypted(self, path: str) -> bool:
+        """Return whether sops has encrypted a file, or one below a directory. What cannot be read counts as plain."""
+        if path not in self._is_encrypted:
+            try:
+                tree = self.read(path, MAX_ENCRYPTED_BYTES)
+            except OSError:
+                tree = None
+            self._is_encrypted[path] = tree is not None and any(is_encrypted(file.content) for file in tree.files)
+        return self._is_encrypted[path]
+
+    def decrypt(self, path: str) -> bytes:
+        """Return the plaintext of a file. Raises OSError and ConfigError."""
+        return decrypted(path, Path(path).read_bytes())
 
 
 def _walk(path: Path) -> Iterator[Path]:

@@ -14,6 +14,7 @@ from windlass.errors import ApiError, BadRequestError, InternalServerError, Plug
 from windlass.logs import get_logger
 from windlass.plugin.converting import Formats, is_manifest
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
+from windlass_api.manifests.encrypted import reject_encrypted
 
 MAX_OBJECTS = 2000
 MAX_NODES = 600_000
@@ -60,6 +61,7 @@ def read_body(
     """
     hint = CURL_HINT if b"\n" not in body and content_type.startswith(falcon.MEDIA_URLENCODED) else ""
     files = list(_files(body, content_type))
+    reject_encrypted(files, Budget(MAX_NODES, max_bytes), is_deletion=converter.request.is_deletion)
     result = converter.convert(dict(files))
     if result is None:
         return _parse(files, max_bytes, hint), None

@@ -15,7 +15,8 @@ from windlass.cli.toolkit.command import current_scope, given_namespace
 from windlass.cli.toolkit.documents import as_go_json, read_limited
 from windlass.client.messages import path_of
 from windlass.commands import scoped_command
-from windlass_cli.toolkit.inputs import read_data
+from windlass.config.text import KEEP_ENCRYPTED, decrypted
+from windlass_cli.toolkit.inputs import Unsealing, as_it_is, only_plain, read_data
 from windlass_cli.toolkit.options import AppGroup
 
 FIELD_MANAGER = "windlass-create"
@@ -37,7 +38,8 @@ def _creates(resource: Resource, kind: str) -> Callable[[Callable[..., Obj]], cl
                 raise click.UsageError("a name may not be empty")
             show = _printer_for(output) if output else None
             fields = {key: value for key, value in fields_of(**options).items() if value}
-            obj: Obj = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **fields}
+            metadata = {"name": name, **fields.pop("metadata", {})}
+            obj: Obj = {"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}
             if resource.namespaced and given_namespace():
                 obj["metadata"]["namespace"] = given_namespace()
             if not dry_run or dry_run_value() == "server":
@@ -60,29 +62,40 @@ def _printer_for(output: str) -> Callable[[Obj], None]:
     return printer_for(output)
 
 
-def _data_options(function: Callable[..., Obj]) -> Callable[..., Obj]:
+def _data_options(unseal: Unsealing) -> Callable[[Callable[..., Obj]], Callable[..., Obj]]:
     """Add the options that give keys and values, and pass those as `data`."""
 
-    @click.option("--from-literal", multiple=True, metavar="KEY=VALUE", help="One key. Repeatable.")
-    @click.option(
-        "--from-file",
-        multiple=True,
-        type=click.Path(),
-        metavar="[KEY=]PATH",
-        help="A file, or each file of a directory. Subdirectories and links in it are skipped.",
-    )
-    @click.option("--from-env-file", multiple=True, type=click.Path(), help="A file with lines of KEY=VALUE.")
-    @functools.wraps(function)
-    def read(
-        from_literal: Sequence[str], from_file: Sequence[str], from_env_file: Sequence[str], **options: Any
-    ) -> Obj:
-        return function(data=read_data(from_literal, from_file, from_env_file), **options)
+    def decorate(function: Callable[..., Obj]) -> Callable[..., Obj]:
+        @click.option("--from-literal", multiple=True, metavar="KEY=VALUE", help="One key. Repeatable.")
+        @click.option(
+            "--from-file",
+            multiple=True,
+            type=click.Path(),
+            metavar="[KEY=]PATH",
+            help="A file, or each file of a directory. Subdirectories and links in it are skipped.",
+        )
+        @click.option("--from-env-file", multiple=True, type=click.Path(), help="A file with lines of KEY=VALUE.")
+        @click.option("--keep-encrypted", is_flag=True, help="Store the files that sops has encrypted as they are.")
+        @functools.wraps(function)
+        def read(
+            *,
+            from_literal: Sequence[str],
+            from_file: Sequence[str],
+            from_env_file: Sequence[str],
+            keep_encrypted: bool,
+            **options: Any,
+        ) -> Obj:
+            data = read_data(from_literal, from_file, from_env_file, as_it_is if keep_encrypted else unseal)
+            metadata = {"annotations": {KEEP_ENCRYPTED: "true"}} if keep_encrypted else {}
+            return function(data=data, **options) | {"metadata": metadata}
 
-    return read
+        return read
+
+    return decorate
 
 
 @_creates(SECRETS, "Secret")
-@_data_options
+@_data_options(decrypted)
 @click.option("--type", "secret_type", default="", help="The Secret's type.  [default: Opaque]")
 def generic(data: Mapping[str, bytes], secret_type: str) -> Obj:
     """Create a Secret from values and files."""
@@ -97,7 +110,7 @@ def tls(cert: str, key: str) -> Obj:
     from cryptography import exceptions, x509  # noqa: PLC0415 - slow to import
     from cryptography.hazmat.primitives.serialization import load_pem_private_key  # noqa: PLC0415
 
-    data = {"tls.crt": read_limited(cert), "tls.key": read_limited(key)}
+    data = {"tls.crt": decrypted(cert, read_limited(cert)), "tls.key": decrypted(key, read_limited(key))}
     try:
         certified = x509.load_pem_x509_certificate(data["tls.crt"]).public_key()
     except ValueError, exceptions.UnsupportedAlgorithm:
@@ -129,7 +142,7 @@ def docker_registry(docker_server: str, docker_username: str, docker_password: s
 
 
 @_creates(CONFIGMAPS, "ConfigMap")
-@_data_options
+@_data_options(only_plain)
 def configmap(data: Mapping[str, bytes]) -> Obj:
     """Create a ConfigMap from values and files."""
     texts = {}

@@ -2,24 +2,47 @@
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
 from pathlib import Path
 
 import click
 
 from windlass import WindlassError
-from windlass.cli.toolkit.documents import MAX_BYTES, read_limited, read_limited_text
+from windlass.cli.toolkit.documents import MAX_BYTES, read_limited
+from windlass.config.text import EncodingError, decode_text, is_encrypted
 
 KEY = re.compile(r"(?!\.\.|\.$)[-._a-zA-Z0-9]{1,253}")
 KEY_RULE = "a key consists of letters, digits, '-', '_' and '.'"
 Entry = tuple[str, str, bytes]
 """Where a key comes from, the key, and its value."""
 
+Unsealing = Callable[[str, bytes], bytes]
+"""Returns what to store for a source and its content, which sops may have encrypted. Raises WindlassError."""
 
-def read_data(literals: Sequence[str], files: Sequence[str], env_files: Sequence[str]) -> dict[str, bytes]:
+
+def as_it_is(_source: str, content: bytes) -> bytes:
+    """Keep the ciphertext, for an application that decrypts it."""
+    return content
+
+
+def only_plain(source: str, content: bytes) -> bytes:
+    """Reject an encrypted file, whose plaintext everybody who may view the namespace could read in a ConfigMap."""
+    if is_encrypted(content):
+        raise WindlassError(
+            f"{source}: encrypted with sops, and a ConfigMap keeps no secrets; "
+            "create a Secret, or add --keep-encrypted if the application decrypts the file"
+        )
+    return content
+
+
+def read_data(
+    literals: Sequence[str], files: Sequence[str], env_files: Sequence[str], unseal: Unsealing
+) -> dict[str, bytes]:
     """Return the values by key. Raises WindlassError and UsageError."""
-    entries = chain(map(_literal, literals), *map(_files, _split(files)), *map(_variables, _split(env_files)))
+    wholes = chain(map(_literal, literals), *map(_files, _split(files)))
+    unsealed = ((source, key, unseal(source, value)) for source, key, value in wholes)
+    entries = chain(unsealed, *(_variables(path, unseal) for path in _split(env_files)))
     data: dict[str, bytes] = {}
     size = 0
     for source, key, value in entries:
@@ -65,9 +88,13 @@ def _files(text: str) -> Iterator[Entry]:
         yield str(file), file.name, read_limited(str(file))
 
 
-def _variables(path: str) -> Iterator[Entry]:
+def _variables(path: str, unseal: Unsealing) -> Iterator[Entry]:
     """Read a file as kubectl does: quotes are part of a value, and a name alone takes the environment's value."""
-    for number, line in enumerate(read_limited_text(path).split("\n"), 1):
+    try:
+        text = decode_text(unseal(path, read_limited(path)))
+    except EncodingError as error:
+        raise WindlassError(f"{path}: {error}") from None
+    for number, line in enumerate(text.split("\n"), 1):
         assignment = line.lstrip()
         if assignment and not assignment.startswith("#"):
             key, equals, value = assignment.partition("=")

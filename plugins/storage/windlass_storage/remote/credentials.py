@@ -8,7 +8,7 @@ from typing import IO, Any
 import click
 
 from windlass.commands import is_interactive, prompt_secret
-from windlass.documents import EncodingError, decode_text
+from windlass.documents import EncodingError, decode_text, decrypted
 from windlass_storage.remote.rclone.files import FILE_OPTIONS, SECRET_OPTIONS
 from windlass_storage.remote.rclone.host_keys import keyscan_command
 from windlass_storage.remote.share import RCLONE_SCHEMES, Address
@@ -154,7 +154,7 @@ def _read(file: IO[bytes], flag: str) -> str:
     if len(content) > limit:
         raise click.UsageError(f"{flag}: the file is larger than {MAX_KIBIBYTES[flag]} KiB; is it the right one?")
     try:
-        text = decode_text(content)
+        text = decode_text(decrypted(flag, content))
     except EncodingError as error:
         raise click.UsageError(f"{flag}: {error}") from None
     if not text.strip():

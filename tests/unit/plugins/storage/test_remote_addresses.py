@@ -6,6 +6,7 @@ from pathlib import Path
 import click
 import pytest
 
+from tests.support import fake_sops
 from windlass import VolumeDriverError
 from windlass_storage.remote.credentials import SCHEMES_OF_FLAGS, gather
 from windlass_storage.remote.rclone.files import explain, remote_path
@@ -39,6 +40,12 @@ def test_owner_cannot_lead_elsewhere(owner):
 )
 def test_path_in_rclone(url, path):
     assert remote_path(parse_address(url), "x") == f"share:{path}"
+
+
+def test_an_encrypted_password_file_is_decrypted(tmp_path, monkeypatch):
+    fake_sops.install(tmp_path / "bin", monkeypatch)
+    file = BytesIO(fake_sops.binary_file("key\n").encode())
+    assert gathered("s3://b", access_key_id="id", password_file=file)["secret_access_key"] == "key"
 
 
 def test_new_s3_key_keeps_the_other_settings():

@@ -9,7 +9,7 @@ from typing import Any, BinaryIO
 import click
 
 from windlass import WindlassError
-from windlass.documents import EncodingError, decode_text
+from windlass.documents import EncodingError, decode_text, decrypted
 from windlass_backups.restic.locations import KNOWN_HOSTS, S3_VARIABLES, SSH_KEY
 
 MAX_FILE_BYTES = 256 * 1024
@@ -49,7 +49,7 @@ def credential_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def _read(file: BinaryIO, decode: Callable[[bytes], str] = decode_text) -> str:
-    content = file.read(MAX_FILE_BYTES + 1)
+    content = decrypted(file.name, file.read(MAX_FILE_BYTES + 1))
     with suppress(UnicodeDecodeError, EncodingError):
         if content.strip() and len(content) <= MAX_FILE_BYTES:
             return decode(content)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from windlass.documents import Budget, EncodingError, Position, decode_text
+from windlass.errors import ConfigError
 from windlass_compose.loading.source import ComposeError, Source
 
 Keys = tuple[str | int, ...]
@@ -109,6 +110,8 @@ class Session:
             if not required and isinstance(error, FileNotFoundError | NotADirectoryError | IsADirectoryError):
                 return None
             raise ValueError(f"cannot read {path!r}: {error.strerror}; create the file or correct the path") from None
+        except ConfigError as error:
+            raise ValueError(str(error)) from None
 
     def decode(self, name: str, content: bytes) -> str:
         """Return the text of a file. Raises ComposeError."""

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from windlass.documents import decrypted
 from windlass.errors import WindlassError
 
 
@@ -16,7 +17,7 @@ class Files(Protocol):
     """Read access to the machine that the Compose files are on."""
 
     def read(self, path: str, max_bytes: int) -> bytes:
-        """Return at most `max_bytes` of the file at an absolute path. Raises OSError."""
+        """Return at most `max_bytes` of the file at an absolute path. Raises OSError and ConfigError."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,9 +34,9 @@ class _Disk:
     """The files of this machine."""
 
     def read(self, path: str, max_bytes: int) -> bytes:
-        """Return at most `max_bytes` of a file. Raises OSError."""
+        """Return at most `max_bytes` of a file, decrypted if sops has encrypted it. Raises OSError and ConfigError."""
         with open(path, "rb") as file:  # noqa: PTH123
-            return file.read(max_bytes)
+            return decrypted(path, file.read(max_bytes))
 
 
 def local_source() -> Source:

@@ -82,6 +82,14 @@ class LocalReader(Protocol):
         """Return a file, or a directory and all below it. Return None if the path does not exist. Raises OSError."""
         ...
 
+    def is_encrypted(self, path: str) -> bool:
+        """Return whether sops has encrypted a file, or one below a directory."""
+        ...
+
+    def decrypt(self, path: str) -> bytes:
+        """Return the plaintext of such a file. Raises OSError and ConfigError."""
+        ...
+
 
 class Kind(StrEnum):
     """Where the files of a mount are. The values are those of the setting `storage`."""

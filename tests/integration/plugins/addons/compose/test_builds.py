@@ -7,6 +7,7 @@ import sys
 import pytest
 import yaml
 
+from tests.support import fake_sops
 from tests.support.python_images import python_base, write_files
 from tests.support.saved_images import docker_archive
 from windlass.testing.dockerd import PrivateDockerd
@@ -174,6 +175,21 @@ async def test_the_keys_become_options_of_docker_build(build, project, tmp_path,
         str(project),
     ]
     assert (text, variables["WINDLASS_BUILD_SECRET_0"]) == ("FROM a", "secret")
+
+
+async def test_an_encrypted_build_secret_reaches_docker_in_a_variable(build, project, tmp_path, monkeypatch):
+    docker = fake_sops.install(tmp_path / "bin", monkeypatch).with_name("docker")
+    docker.write_text(f"#!{sys.executable}\n{FAILING_DOCKER}")
+    docker.chmod(0o755)
+    write_files(project, {"text": fake_sops.binary_file("secret"), "binary": fake_sops.binary_file("\0")})
+    services = {"web": {"build": {"dockerfile_inline": "FROM a", "secrets": ["token"]}}}
+    with pytest.raises(ComposeError, match="a build takes only text"):
+        await build(services, secrets={"token": {"file": "binary"}})
+    with pytest.raises(ComposeError, match="`docker build` failed with status 3"):
+        await build(services, secrets={"token": {"file": "text"}})
+    arguments, _, variables = json.loads(docker.with_suffix(".json").read_text())
+    assert '--secret="id=token","env=WINDLASS_BUILD_SECRET_0"' in arguments
+    assert variables["WINDLASS_BUILD_SECRET_0"] == "secret"
 
 
 @pytest.mark.docker

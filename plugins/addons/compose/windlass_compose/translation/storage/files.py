@@ -9,9 +9,11 @@ import posixpath
 from collections.abc import Mapping, Sequence
 
 from windlass import Obj
+from windlass.documents import KEEP_ENCRYPTED, is_encrypted
+from windlass.errors import ConfigError
 from windlass_compose.names import SUBDOMAIN, digest_of
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.inputs import Contents, LocalFile, TranslationError
+from windlass_compose.translation.inputs import Contents, LocalFile, LocalReader, TranslationError
 from windlass_compose.translation.storage.sources import Source, target_of
 
 MAX_BYTES = 700 * 1024
@@ -36,6 +38,8 @@ def add_secret(draft: Draft, key: str, values: Mapping[str, bytes]) -> str:
     data = {name: base64.b64encode(value).decode() for name, value in values.items()}
     name = f"{draft.object_name}-{digest_of([draft.project.namespace, draft.name, data])}"
     secret = draft.manifest("v1", "Secret", name, immutable=True, data=data)
+    if key == "volumes" and any(map(is_encrypted, values.values())):  # a bind mount shows the files as they are
+        secret["metadata"]["annotations"] = {KEEP_ENCRYPTED: "true"}
     if secret not in draft.objects:
         draft.objects.append(secret)
     return name
@@ -65,13 +69,17 @@ def digest_of_file(source: Source, previous: str) -> str:
 
 
 def mount_value(draft: Draft, section: str, use: Obj) -> None:
-    """Mount a secret or config that is not a file of the user."""
+    """Mount a secret or config that is not a file of the user, or is an encrypted one."""
     key = f"{section}.{use['source']}"
     target = target_of(section, use)
     mode = mode_of(use) or READ_BITS
     definition = draft.project.definition(section, use["source"])
     if not definition.get("external"):
-        content = _content(draft, key, definition).encode(errors="surrogateescape")
+        local = draft.project.local
+        if local and definition.get("file") and local.is_encrypted(definition["file"]):
+            content = _plaintext(draft, key, local, definition["file"])
+        else:
+            content = _content(draft, key, definition).encode(errors="surrogateescape")
         mount_files(draft, section, [LocalFile("", content, mode)], target)
         return
     name = definition.get("name") or use["source"]
@@ -92,6 +100,19 @@ def mode_of(use: Obj) -> int:
     if {str(use.get(key) or 0) for key in ("uid", "gid")} == {"0"}:
         return mode
     return mode | READ_BITS
+
+
+def _plaintext(draft: Draft, key: str, local: LocalReader, path: str) -> bytes:
+    """Return the content of a file that sops has encrypted. After a rejection, it is empty."""
+    if local.contents(path) is not Contents.FILE:
+        problem = f"{path} is a directory with files that sops has encrypted; name each file by itself"
+    else:
+        try:
+            return local.decrypt(path)
+        except (OSError, ConfigError) as error:
+            problem = str(error)
+    draft.project.reject(f"{key}.file", problem)
+    return b""
 
 
 def _content(draft: Draft, key: str, definition: Obj) -> str:

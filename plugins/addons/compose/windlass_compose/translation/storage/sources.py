@@ -116,6 +116,8 @@ def source_of(draft: Draft, section: str, use: Obj) -> Source | None:
         path = "" if definition.get("external") else definition.get("file") or ""
     if not path.startswith("/"):
         return None
+    if section != "volumes" and local.is_encrypted(path):
+        return None  # its plaintext is mounted from a Secret
     source = Source(draft, local, section, use, PurePosixPath(posixpath.normpath(path)))
     return None if source.is_host_path and is_system_path(path) else source
 

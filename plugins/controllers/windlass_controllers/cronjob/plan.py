@@ -19,6 +19,7 @@ from windlass_kinds.objects.workloads import Schedule
 
 MAX_MISSED = 100  # where Kubernetes starts to warn
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
+INSTANTIATE = "cronjob.kubernetes.io/instantiate"
 
 
 @dataclass(slots=True)
@@ -158,7 +159,8 @@ def _status(before: ObjView, owned: Sequence[Obj], running: Sequence[Obj], now: 
 def _job_events(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[Any, Any]) -> list[tuple[str, str, str]]:
     """Report the outcome of previously active Jobs, and running Jobs that this controller did not start.
 
-    As in Kubernetes, a manually created Job is not active, so the concurrency policy ignores it.
+    As in Kubernetes, a manually created Job is not active, so the concurrency policy ignores it. Unlike there, it
+    causes no warning, because a user has requested it.
     """
     uids = {j["metadata"]["uid"] for j in owned}
     active = {j["metadata"]["uid"] for j in running}
@@ -171,7 +173,7 @@ def _job_events(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[An
         uid = job["metadata"]["uid"]
         if finished and uid in listed:
             events.append(("Normal", "SawCompletedJob", f"Saw completed job: {name}, condition: {finished}"))
-        elif not finished and uid not in active:
+        elif not finished and uid not in active and annotations_of(job).get(INSTANTIATE) != "manual":
             message = f"Saw a job that the controller did not create or forgot: {name}"
             events.append(("Warning", "UnexpectedJob", message))
     return events

@@ -153,13 +153,14 @@ def test_replace_keeps_one_and_allow_keeps_all():
 
 
 def test_a_manually_created_job_is_not_active():
-    """`kubectl create job --from`: no concurrency policy looks at it, and an event names it, as in Kubernetes."""
+    """`kubectl create job --from`: no concurrency policy looks at it, as in Kubernetes, and it causes no warning."""
     by_hand = job("by-hand")
     by_hand["metadata"]["annotations"] = {"cronjob.kubernetes.io/instantiate": "manual"}
     plan = plan_cron(cron(concurrencyPolicy="Forbid"), [by_hand], NOW)
     assert plan.create is not None
     assert plan.status["active"] == []
-    assert [reason for _, reason, _ in plan.events] == ["UnexpectedJob"]
+    assert plan.events == []
+    assert [reason for _, reason, _ in plan_cron(cron(), [job("stray")], NOW).events] == ["UnexpectedJob"]
     assert plan_cron(cron(concurrencyPolicy="Replace"), [by_hand], NOW).delete == []
 
 

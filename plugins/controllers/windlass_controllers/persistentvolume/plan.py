@@ -28,6 +28,7 @@ from windlass_controllers.persistentvolume.steps import (
 from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
+    HANDS_OVER,
     NO_PROVISIONER,
     PROVISIONED_BY,
     RESTORED_CONTENT,
@@ -92,6 +93,9 @@ def _keep_bound(claim: Obj, view: View, now: str) -> Step:
     if volume is None:
         return _lost(claim, "Bound claim has lost its PersistentVolume. Data on the volume is lost!")
     if claim_ref(volume) and not is_claimed_by(volume, claim):
+        if HANDS_OVER in annotations_of(claim):
+            text = f'volume "{name}" now belongs to claim {claim_ref(volume).get("name")}'
+            return claim_phase(claim, "Lost", StepEvent("VolumeHandedOver", text))
         text = "Two claims are bound to the same volume, this one is bound incorrectly"
         return _lost(claim, text, "ClaimMisbound")
     step = bind(claim, volume, now)

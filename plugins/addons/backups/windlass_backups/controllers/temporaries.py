@@ -24,7 +24,7 @@ from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.controllers.placement import node_for
 from windlass_backups.names import FOR_CLAIM, TEMPORARY, temporary_name
 from windlass_backups.wording import FREE_SPACE_ADVICE
-from windlass_kinds.objects.volumes import SELECTED_NODE, is_bound, storage_class_of
+from windlass_kinds.objects.volumes import HANDS_OVER, SELECTED_NODE, is_bound, storage_class_of
 
 NOTHING = {"cpu": "0", "memory": "0"}
 
@@ -60,7 +60,10 @@ async def temporary_claim(cluster: Cluster, task: Obj, model: Obj, spec: Obj, no
     if claim is None:
         inherited = {key: value for key, value in model["spec"].items() if key in ("accessModes", "volumeMode")}
         inherited["storageClassName"] = storage_class_of(model)
-        body = {"metadata": {"annotations": {SELECTED_NODE: node} if node else {}}, "spec": {**inherited, **spec}}
+        annotations = {SELECTED_NODE: node} if node else {}
+        if "backupName" in task["spec"]:  # a restore fills the volume for its real claim
+            annotations[HANDS_OVER] = "true"
+        body = {"metadata": {"annotations": annotations}, "spec": {**inherited, **spec}}
         await create(cluster, task, PERSISTENTVOLUMECLAIMS, body)
         raise _not_bound(temporary_name(task))
     volume = cluster.volumes.get("", claim["spec"].get("volumeName", ""))

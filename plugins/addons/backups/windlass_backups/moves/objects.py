@@ -18,6 +18,7 @@ from windlass_kinds.objects.volumes import (
     BETA_CLASS,
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
+    HANDS_OVER,
     MADE_BY_NODE,
     PROVISIONED_BY,
     PROVISIONER_NODE,
@@ -106,7 +107,7 @@ def in_class(claim: Obj, storage_class: ObjView) -> Obj:
 def temporary_claim(move: ObjView, claim: ObjView) -> Obj:
     """Return the claim that gets an empty volume on the target."""
     metadata = _temporary(move, name_for(move, claim["metadata"]["name"], "new"))
-    metadata["annotations"] = {SELECTED_NODE: move["status"]["node"]}
+    metadata["annotations"] = {SELECTED_NODE: move["status"]["node"], HANDS_OVER: "true"}
     spec = {
         key: value for key, value in claim["spec"].items() if key not in ("volumeName", "dataSource", "dataSourceRef")
     }

@@ -11,6 +11,7 @@ from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_diagnosis.wording import command, did_you_mean, duration, event_line, listed
 from windlass_kinds.objects.volumes import (
+    HANDS_OVER,
     SELECTED_NODE,
     WAIT_FOR_FIRST_CONSUMER,
     claims_of,
@@ -30,7 +31,7 @@ USED_BY_ORIGINAL = "(in use by the original)"
 async def examine(claim: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Yield why a claim is lost or pending, unless it only waits for its first pod."""
     phase = claim.get("status", {}).get("phase", "Pending")
-    if phase == "Lost":
+    if phase == "Lost" and HANDS_OVER not in annotations_of(claim):
         cause = f'Its PersistentVolume "{claim["spec"].get("volumeName")}" was deleted, or belongs to another claim.'
         yield Problem("VolumeLost", cause, "Create the PersistentVolume again, or replace the claim.")
     problem = await lost_node(claim, cluster)

@@ -143,6 +143,7 @@ def test_restore_overwrites_only_when_told_to(user):
     user.ok("volumes restore data-db-0 --to data-db-0 --overwrite")
     assert volume_of(user) != old
     assert (TASKS.data[volume_of(user)], volume_of(user, "log-db-0"), node_of(user)) == ("rows", log, node)
+    assert "ClaimMisbound" not in [event["reason"] for event in user.cluster.list("events", user.namespace)]
     reference = {"name": "data-old", "uid": None, "resourceVersion": None}  # as the guide reads an old copy
     user.cluster.patch("persistentvolumes", old, {"spec": {"claimRef": reference}})
     user.create(claim("data-old"))

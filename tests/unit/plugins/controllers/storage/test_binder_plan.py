@@ -229,6 +229,10 @@ def test_a_claim_that_lost_its_volume(make):
     assert event(step)[:2] == ("Warning", "ClaimLost")
     other = World(make.volume(ref=make.ref("other", "uid-other"), phase="Bound")).step(bound(make))
     assert (other.obj["status"]["phase"], event(other)[1]) == ("Lost", "ClaimMisbound")
+    temporary = bound(make)
+    temporary["metadata"]["annotations"]["windlass.dev/hands-over-volume"] = "true"
+    handed = World(make.volume(ref=make.ref("other", "uid-other"), phase="Bound")).step(temporary)
+    assert (handed.obj["status"]["phase"], *event(handed)[:2]) == ("Lost", "Normal", "VolumeHandedOver")
     nameless = World().step({**bound(make), "spec": make.claim()["spec"]})
     assert nameless.obj["status"]["phase"] == "Lost"
 

@@ -12,3 +12,5 @@ It is the node that provisioned the volume. A remote volume gets another when th
 """
 GRANTED_TO = "volume.windlass.dev/granted-to"
 """A PersistentVolume annotation: the only node that may mount it. It is empty after a release."""
+HANDS_OVER = "windlass.dev/hands-over-volume"
+"""On a temporary claim whose volume is meant for another claim, so that losing it is no fault."""

@@ -156,7 +156,7 @@ class Routes:
         period = {"since": format_time(selection.since), "until": format_time(min(selection.until, now))}
         resp.media = {"by": by, **period, "items": items, **await self._incomplete(selection)}
         if timeline is not None:
-            resp.media["series"] = timeline.series
+            resp.media |= {"series": timeline.series, "peaks": timeline.peaks}
 
     async def _record(self, req: Any, uid: str) -> Obj:
         namespace = _name(req, "namespace")

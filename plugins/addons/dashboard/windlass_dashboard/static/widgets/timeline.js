@@ -1,7 +1,7 @@
 // Usage over time as stacked bars, with a color for each user, Queue or namespace.
 
 import { h, svg } from "../lib/dom.js";
-import { deviceTitle, rounded, sum } from "../lib/units.js";
+import { deviceTitle, duration, rounded, sum } from "../lib/units.js";
 import { muted } from "./parts.js";
 import { emptyState } from "./states.js";
 
@@ -9,17 +9,22 @@ const COLORS = 6;
 const DAY_MILLISECONDS = 86_400_000;
 
 /** Return the plots of a response of the history's `usage` that was requested with `steps`. */
-export function usagePlots({ series, since, until }) {
+export function usagePlots({ series, peaks, since, until }) {
   if (series.length === 0) return emptyState("Nothing ran in this period.");
   const devices = [...new Set(series.flatMap((group) => Object.keys(group.devices)))].sort();
   const measures = [
-    ...devices.map((name) => ({ title: deviceTitle(name, devices), valuesOf: (group) => group.devices[name] })),
+    ...devices.map((name) => ({
+      title: deviceTitle(name, devices),
+      valuesOf: (group) => group.devices[name],
+      peak: peaks?.devices[name],
+    })),
     { title: "CPU cores", valuesOf: ({ cpu }) => cpu },
-    { title: "Running pods", valuesOf: ({ pods }) => pods },
+    { title: "Running pods", valuesOf: ({ pods }) => pods, peak: peaks?.pods },
   ];
   const layers = layersOf(series, measures[0]);
   const steps = series[0].pods.length;
   const times = stepTimes(Date.parse(since), Date.parse(until), steps);
+  const step = duration((Date.parse(until) - Date.parse(since)) / steps);
   return [
     h(
       "div",
@@ -30,6 +35,7 @@ export function usagePlots({ series, since, until }) {
       "div",
       { class: "legend" },
       layers.map(({ name }, index) => h("span", { class: `series-${index}` }, name)),
+      h("div", `Each bar is the mean of ${step}.`),
     ),
   ];
 }
@@ -53,20 +59,22 @@ function stepTimes(since, until, steps) {
   return Array.from({ length: steps }, (_, step) => format(since + (step * (until - since)) / steps));
 }
 
-function stackedBars({ title, valuesOf }, layers, times) {
+/** `peak` is the most at any one time. The history has none for CPU, of which it records only each pod's total. */
+function stackedBars({ title, valuesOf, peak }, layers, times) {
   const stacks = times.map((_, step) =>
     layers.map(({ members }) => sum(members, (group) => valuesOf(group)?.[step] ?? 0)),
   );
   const totals = stacks.map((stack) => sum(stack, Number));
-  const peak = Math.max(...totals);
+  const highest = Math.max(...totals);
+  const maximum = peak === undefined ? `highest bar ${rounded(highest)}` : `peak ${rounded(peak)}`;
   const bar = (stack, step) =>
     stack.map((value, index) => {
-      const y = 100 - (100 * sum(stack.slice(0, index + 1), Number)) / peak;
+      const y = 100 - (100 * sum(stack.slice(0, index + 1), Number)) / highest;
       return (
         value > 0 &&
         svg(
           "rect",
-          { class: `series-${index}`, x: step, width: 0.85, y, height: (100 * value) / peak },
+          { class: `series-${index}`, x: step, width: 0.85, y, height: (100 * value) / highest },
           svg("title", `${times[step]} · ${layers[index].name}: ${rounded(value)}`),
         )
       );
@@ -77,7 +85,7 @@ function stackedBars({ title, valuesOf }, layers, times) {
     h(
       "figcaption",
       h("strong", title),
-      muted(`mean ${rounded(sum(totals, Number) / times.length)} · peak ${rounded(peak)}`),
+      muted(`mean ${rounded(sum(totals, Number) / times.length)} · ${maximum}`),
     ),
     svg(
       "svg",

@@ -71,7 +71,8 @@ def _actions(chosen: Sequence[Service], services: Sequence[Service], now: dateti
         if service.is_stopped:
             actions["Start"].append(_request(workload, starting(workload, running)))
             continue
-        if workload["kind"] != "Job" and not service.why_blocked:  # a restart would wait behind the failed gate
+        would_wait = service.why_blocked or workload["spec"].get("paused")
+        if workload["kind"] != "Job" and not would_wait:
             actions["Restart"].append(_request(workload, restarting(now)))
         if service.state != "exited":
             actions["Stop"].append(_request(workload, stopping(workload)))

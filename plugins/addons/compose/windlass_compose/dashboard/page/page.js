@@ -73,7 +73,7 @@ function buttons(scope, project, service) {
     h("a", { href: `${location.hash.split("?")[0]}?${logs}` }, "Logs"));
 }
 
-/** Name the services that a project's restart leaves out: stopped ones, Jobs, and those whose update is blocked. */
+/** Name the services that a project's restart leaves out: stopped ones, Jobs, and blocked or paused ones. */
 function notRestarted(services) {
   const names = services.filter(({ actions }) => !actions.Restart).map(({ name }) => name);
   return names.length > 0 && h("p", `Not restarted: ${names.join(", ")}. “windlass compose restart” includes them.`);

@@ -1,10 +1,9 @@
 // The buttons that change an object. Each asks for confirmation, and is disabled without the permission.
 
 import { objectHref } from "../app/router.js";
-import { request, sendPatch } from "../cluster/api.js";
+import { request } from "../cluster/api.js";
 import { runNow } from "../cluster/cronjobs.js";
 import { drain, evictionPlan, setUnschedulable } from "../cluster/drain.js";
-import { closedGate } from "../cluster/gates.js";
 import { pathOf } from "../cluster/resources.js";
 import { cancelRun, endOf, isCancelled, isRun } from "../cluster/runs.js";
 import { h } from "../lib/dom.js";
@@ -12,10 +11,13 @@ import { count } from "../lib/units.js";
 import { confirmAction } from "./dialog.js";
 import { lossesOf, podLosses } from "./losses.js";
 import { callout } from "./parts.js";
+import { autoscalersIn, restart, scale } from "./rollouts.js";
 import { lacks } from "./states.js";
 
 const SCALABLE = ["deployments.apps", "statefulsets.apps", "replicasets.apps", "replicationcontrollers"];
 const RESTARTABLE = ["deployments.apps", "statefulsets.apps", "daemonsets.apps"];
+
+const isSettled = ({ isLoaded, error }) => Boolean(isLoaded || error);
 
 export function actionButtons(scope, served, object) {
   const { id, verbs } = served;
@@ -29,40 +31,14 @@ export function actionButtons(scope, served, object) {
   };
   const pods = id === "nodes" && podsOnNode(scope, name); // the dialog of a drain lists them
   return [
-    SCALABLE.includes(id) && button("Scale", "patch", `${id}/scale`, scale),
+    SCALABLE.includes(id) && button("Scale", "patch", `${id}/scale`, scale, isSettled(autoscalersIn(scope, namespace))),
     RESTARTABLE.includes(id) && button("Restart", "patch", id, restart),
     id === "cronjobs.batch" && button("Run now", "create", "jobs.batch", runCronJob),
     isRun(object) && !endOf(object) && !isCancelled(object) && button("Cancel run", "patch", id, cancel),
     id === "nodes" && button(object.spec?.unschedulable ? "Uncordon" : "Cordon", "patch", id, cordon),
-    id === "nodes" && button("Drain", "patch", id, drainNode, Boolean(pods.isLoaded || pods.error)),
+    id === "nodes" && button("Drain", "patch", id, drainNode, isSettled(pods)),
     verbs.includes("delete") && button("Delete", "delete", id, remove),
   ];
-}
-
-function scale({ served, object }) {
-  const input = h("input", { type: "number", min: 0, step: 1, required: true, value: object.spec.replicas });
-  return {
-    body: h("label", { class: "field" }, `Replicas (now ${object.spec.replicas})`, input),
-    run: () => sendPatch(pathOf(served, object.metadata, "scale"), { spec: { replicas: input.valueAsNumber } }),
-  };
-}
-
-function restart({ served, object }) {
-  const gate = closedGate(object);
-  if (gate?.hasFailed) {
-    return {
-      body: callout("bad", `Its last change cannot be rolled out: ${gate.reason}`),
-      run: () => Promise.reject(new Error("Fix that and apply it again, or roll back under Revisions. Then restart.")),
-    };
-  }
-  const annotations = { "kubectl.kubernetes.io/restartedAt": new Date().toISOString() };
-  return {
-    body: [
-      h("p", "All of its pods are replaced, according to its update strategy."),
-      gate && callout("busy", `The restart waits with its last change: ${gate.reason}`),
-    ],
-    run: () => sendPatch(pathOf(served, object.metadata), { spec: { template: { metadata: { annotations } } } }),
-  };
 }
 
 function runCronJob({ object, name }) {

@@ -9,6 +9,7 @@ import { h } from "../../lib/dom.js";
 import { valueDiff } from "../../widgets/code.js";
 import { confirmAction } from "../../widgets/dialog.js";
 import { age, badge, callout, card, link, muted, select } from "../../widgets/parts.js";
+import { rolloutNote } from "../../widgets/rollouts.js";
 import { emptyState, lacks, pendingState } from "../../widgets/states.js";
 
 export function revisionsTab(scope, current) {
@@ -87,10 +88,4 @@ function rollBackButton(scope, workload, currentTemplate, revision) {
 function hostPathsWarning(revision) {
   const paths = hostPathsOf(revision);
   return paths.length > 0 && callout("busy", `Files on the node are not rolled back: ${paths.join(", ")}`);
-}
-
-function rolloutNote({ spec }) {
-  if (spec.paused) return "The rollout is paused, so its pods are replaced only after you resume it.";
-  if (spec.updateStrategy?.type === "OnDelete") return "With OnDelete, a pod is replaced only when you delete it.";
-  return "Its pods are replaced, according to its update strategy.";
 }

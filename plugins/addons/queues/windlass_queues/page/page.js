@@ -1,4 +1,4 @@
-// The Queues, the waiting Jobs and the free capacity, from the route that members may read too.
+// The Queues, the waiting Jobs and the unrequested capacity, from the route that members may read too.
 
 import { badge, bytes, card, h, heading, objectHref, poll, quantity, table } from "/static/sdk.js";
 
@@ -49,7 +49,6 @@ function nodeColumns(nodes) {
   const freeColumn = (name) => ({
     title: name,
     width: 170,
-    isMinor: !devices.has(name),
     value: ({ free, allocatable }) =>
       (name in allocatable ? `${amount(name, free[name])} of ${amount(name, allocatable[name])}` : ""),
     order: ({ free }) => quantity(free[name]),
@@ -86,7 +85,7 @@ export default function queuesPage(scope) {
       key: ({ kind, job }) => `${kind}/${job}`,
       empty: "No Job waits.",
     })),
-    card("Free capacity", list("nodes", {
+    card("Unrequested capacity", list("nodes", {
       columns: () => nodeColumns(view.latest?.nodes ?? []),
       empty: "No node has joined the cluster.",
     })),

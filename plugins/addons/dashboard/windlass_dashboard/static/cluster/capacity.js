@@ -96,3 +96,9 @@ export function totalOf(nodes, resource) {
     unavailable: sum(amountsOf(nodes.filter(({ level }) => level !== "ok")), ({ total }) => total),
   };
 }
+
+/** Return the measured usage of a resource, or undefined if that of a ready node is unknown. */
+export function usedOf(nodes, resource) {
+  const measured = nodes.filter(({ level }) => level !== "bad").map(({ amounts }) => amounts[resource]?.used);
+  return measured.length === 0 || measured.includes(undefined) ? undefined : sum(measured, Number);
+}

@@ -1,7 +1,7 @@
 // The capacity of the whole cluster, and of each node. The nodes are those of `watchCapacity`.
 
 import { href, objectHref } from "../app/router.js";
-import { isDevice, totalOf } from "../cluster/capacity.js";
+import { isDevice, totalOf, usedOf } from "../cluster/capacity.js";
 import { LEVELS } from "../cluster/status.js";
 import { h } from "../lib/dom.js";
 import { MEASURES, count, deviceTitle, rounded } from "../lib/units.js";
@@ -20,16 +20,20 @@ function deviceMeasures(nodes) {
 export function capacityTiles(nodes) {
   return [...deviceMeasures(nodes), ...MEASURES].map(({ name, title, format }) => {
     const { total, free, requested, unavailable } = totalOf(nodes, name);
+    const used = usedOf(nodes, name);
     const shares = [
       { level: "series-0", label: "requested", count: requested },
       { level: "idle", label: "unavailable", count: unavailable },
     ];
+    // A device is held by the pod that requests it. Pods can use more CPU and memory than they request, or less.
+    const remaining = `${isDevice(name) ? "free" : "unrequested"} of ${format(total)}`;
     return h(
       "section",
       { key: name, class: "card tile", "aria-label": title },
       h("h2", title),
-      h("strong", Number.isNaN(free) ? format(total) : [format(free), " ", h("small", `free of ${format(total)}`)]),
+      h("strong", Number.isNaN(free) ? format(total) : [format(free), " ", h("small", remaining)]),
       shareBar(shares, total, format),
+      used !== undefined && h("div", { class: "legend" }, `${format(used)} in use`),
     );
   });
 }

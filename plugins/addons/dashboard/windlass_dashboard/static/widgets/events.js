@@ -17,11 +17,16 @@ const subject = ({ involvedObject }) => [
   link(referenceHref(involvedObject), involvedObject.name),
 ];
 
-/** Return the newest events. `hasSubject` adds the object that each is about. `isFolded` shows one for each reason. */
+/** Return what the events of one cause have in common. A node names a pod as NAME_NAMESPACE(UID). */
+function causeOf({ reason, message = "", involvedObject: { kind, namespace, name, uid } }) {
+  return JSON.stringify([reason, kind, message.replace(`${name}_${namespace}(${uid})`, "")]);
+}
+
+/** Return the newest events. `hasSubject` adds the object that each is about. `isFolded` shows one for each cause. */
 export function eventList(events, { limit, hasSubject = false, isFolded = false }) {
   // Timestamps have whole seconds. Within one second, the event that was listed later is the newer one.
   const newest = events.toReversed().sort((a, b) => Date.parse(lastSeen(b)) - Date.parse(lastSeen(a)));
-  const groups = Map.groupBy(newest, (event) => (isFolded ? event.reason : event));
+  const groups = Map.groupBy(newest, (event) => (isFolded ? causeOf(event) : event));
   const item = ([event, ...older]) =>
     h(
       "li",

@@ -3,6 +3,7 @@
 import { isAllowed } from "../cluster/api.js";
 import { outage, outages } from "../cluster/collection.js";
 import { session } from "../cluster/gateway.js";
+import { checkLiveness } from "../cluster/liveness.js";
 import { h } from "../lib/dom.js";
 import { errorState, loadingState } from "../widgets/states.js";
 import { listenForShortcuts, showShortcuts } from "./keyboard.js";
@@ -18,6 +19,7 @@ export async function startShell() {
   await chooseFirstNamespace();
   const shell = new Scope();
   const main = h("main", { tabindex: -1 });
+  const liveness = checkLiveness(shell);
   let page = null;
   const navigate = () => {
     page?.close();
@@ -39,7 +41,11 @@ export async function startShell() {
         { "aria-label": "Sections" },
         shell.live(() => navigation(shell)),
       ),
-      h("div", { class: "outage", role: "status" }, shell.live(outageNotice)),
+      h(
+        "div",
+        { class: "outage", role: "status" },
+        shell.live(() => outageNotice(liveness.error ?? outage())),
+      ),
       main,
     ),
   );
@@ -123,7 +129,6 @@ function userMenu(shell) {
   );
 }
 
-function outageNotice() {
-  const error = outage();
+function outageNotice(error) {
   return error && h("p", h("strong", "Disconnected. "), `The page may be out of date. Retrying: ${error.message}`);
 }

@@ -40,7 +40,7 @@ export function poll(scope, path, { query, intervalMilliseconds, onResponse }) {
   return state;
 }
 
-async function untilVisible() {
+export async function untilVisible() {
   while (document.hidden) {
     await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
   }

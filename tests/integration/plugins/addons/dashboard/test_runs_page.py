@@ -48,6 +48,13 @@ def test_a_cancelled_run_keeps_its_log_and_warns_of_its_files(page, cluster, nam
     expect(page.get_by_label("Files")).to_contain_text("Not fetched")
     expect(page.locator("main")).to_contain_text("listening")
     expect(page.locator("main img")).to_have_count(0)
+    visit(page, f"r/jobs.batch/{namespace}/train?tab=logs")
+    expect(page.locator("main pre")).to_contain_text("listening")
+    cluster.delete("jobs", "train", namespace)
+    page.reload()
+    expect(page.get_by_text("Job train does not exist")).to_be_visible()
+    page.get_by_role("link", name="train-").click()
+    expect(page.locator("main pre")).to_contain_text("listening")
 
 
 def test_fetched_files_are_listed_and_need_no_warning(page, cluster, namespace):
@@ -92,10 +99,13 @@ def test_usage_is_stacked_by_user(page):
         for name, gpus in (("ada", [0, 1]), (MARKUP, [2, 3]))
     ]
     usage = {"since": "2026-01-01T00:00:00Z", "until": "2026-01-02T00:00:00Z", "series": series}
+    usage["peaks"] = {"pods": 10, "devices": {"nvidia.com/gpu": 6}}
     page.route("**/v1/usage?*", lambda route: route.fulfill(json=usage))
     visit(page, "?usage")
     card = page.get_by_label("Usage in the last day")
-    expect(card.locator("figcaption").first).to_have_text("GPUsmean 3 · peak 4")
+    captions = ["GPUsmean 3 · peak 6", "CPU coresmean 0 · highest bar 0", "Running podsmean 2 · peak 10"]
+    expect(card.locator("figcaption")).to_have_text(captions)
+    expect(card).to_contain_text("Each bar is the mean of 12h.")
     bars = card.get_by_label("GPUs over time").locator("rect")
     boxes = bars.evaluate_all("all => all.map(bar => [bar.x, bar.y, bar.height].map(size => size.baseVal.value))")
     assert boxes == [[0, 50, 50], [1, 25, 75], [1, 0, 25]]

@@ -9,7 +9,7 @@ import { pathOf, resource } from "./resources.js";
 import { stream } from "./streams.js";
 
 const STAMPED_LINE = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d+))?Z (.*)$/s;
-const ESCAPE_SEQUENCE = /\x1b\[[0-?]*[ -/]*[@-~]/g;
+export const ESCAPE_SEQUENCE = /\x1b\[[0-?]*[ -/]*[@-~]/g;
 
 const pathOfLog = (pod) => pathOf(resource("pods"), pod.metadata, "log");
 

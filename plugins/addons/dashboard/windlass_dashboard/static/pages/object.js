@@ -3,9 +3,11 @@
 import { href } from "../app/router.js";
 import { request } from "../cluster/api.js";
 import { Diagnosis, problemStatus } from "../cluster/diagnosis.js";
+import { WORKLOADS } from "../cluster/relations.js";
 import { pathOf, titleOf } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { actionButtons } from "../widgets/actions.js";
+import { deletedPods, keptLogsNote } from "../widgets/kept_logs.js";
 import { badge, callout, heading, link, tabs } from "../widgets/parts.js";
 import { diagnosisFindings } from "../widgets/problems.js";
 import { emptyState, gapsNote, pendingState } from "../widgets/states.js";
@@ -42,6 +44,8 @@ const VIEWS = new Map(
   }),
 );
 
+const HAVE_LOGS = ["pods", ...WORKLOADS];
+
 export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(served.id) ?? GENERIC_VIEW) {
   const home = view.home ?? { title: titleOf(served), segments: ["r", served.id] };
   const address = [...home.segments, namespace, name].filter(Boolean);
@@ -66,9 +70,15 @@ export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(
     last = source.items[0] ?? last; // a deleted object stays on the page
     return last;
   };
-  const missing = () =>
-    !current() &&
-    emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`);
+  let deleted;
+  const missing = () => {
+    if (current()) return null;
+    if (HAVE_LOGS.includes(served.id)) deleted ??= deletedPods(scope, { ...served, metadata: { namespace, name } });
+    return [
+      emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`),
+      deleted && keptLogsNote(deleted.records()),
+    ];
+  };
   const header = () => {
     const [object] = source.items;
     const problem = object && !view.home && diagnosis().problems[0];

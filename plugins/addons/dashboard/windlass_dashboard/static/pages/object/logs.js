@@ -1,7 +1,9 @@
-// The tab with the merged logs of all pods of a workload, including those that start later.
+// The tab with the merged logs of all pods of a workload, including those that start later, and the kept logs.
 
 import { podsOfWorkload, templateOf } from "../../cluster/relations.js";
+import { deletedPods, keptLogs, keptLogsNote } from "../../widgets/kept_logs.js";
 import { logsPanel } from "../../widgets/logs.js";
+import { card } from "../../widgets/parts.js";
 import { emptyState, pendingState } from "../../widgets/states.js";
 import { containerField } from "../pod/containers.js";
 
@@ -16,10 +18,23 @@ export function workloadLogsTab(scope, current) {
     return names.map((container) => ({ pod, container, prefix: prefix(container) }));
   };
   const declared = containerNames(templateOf(current()));
-  return logsPanel(scope, {
-    sources: () => pods().flatMap(sourcesOf),
-    field: declared.length > 1 || chosen ? containerField([...new Set(["", ...declared, chosen])], chosen) : null,
-    name: current().metadata.name,
-    placeholder: () => pendingState(...collections) ?? (pods().length === 0 ? emptyState("There are no pods.") : null),
-  });
+  const deleted = deletedPods(scope, current());
+  const kept = keptLogs(scope, chosen);
+  const withoutPods = () => {
+    if (pods().length > 0) return null;
+    const [last] = deleted.records();
+    if (last) return card(`Log of ${last.name}`, kept(last));
+    return deleted.state() ?? emptyState("There are no pods.");
+  };
+  const liveLogs = () =>
+    logsPanel(scope, {
+      sources: () => pods().flatMap(sourcesOf),
+      field: declared.length > 1 || chosen ? containerField([...new Set(["", ...declared, chosen])], chosen) : null,
+      name: current().metadata.name,
+      placeholder: () => (pods().length === 0 ? emptyState("There are no pods.") : null),
+    });
+  return [
+    scope.live(() => keptLogsNote(deleted.records())),
+    scope.once(() => pendingState(...collections) ?? withoutPods(), liveLogs),
+  ];
 }

@@ -1,9 +1,6 @@
 // A run: its command, state, files and log.
 
-import { href, objectHref } from "../../app/router.js";
-import { request } from "../../cluster/api.js";
-import { HISTORY, hasHistory } from "../../cluster/history.js";
-import { poll } from "../../cluster/polling.js";
+import { objectHref } from "../../app/router.js";
 import { podsOfWorkload } from "../../cluster/relations.js";
 import {
   RUN_CONTAINER,
@@ -19,14 +16,11 @@ import {
 } from "../../cluster/runs.js";
 import { h } from "../../lib/dom.js";
 import { count } from "../../lib/units.js";
+import { deletedPods, keptLogLink, keptLogs } from "../../widgets/kept_logs.js";
 import { logsPanel } from "../../widgets/logs.js";
 import { age, callout, card, chips, facts, link, note, pairs } from "../../widgets/parts.js";
 import { briefFindings } from "../../widgets/problems.js";
-import { emptyState, errorState, loadingState, pendingState } from "../../widgets/states.js";
-
-const MAX_DELETED_PODS = 10;
-const TAIL_LINES = 5000;
-const ESCAPE_SEQUENCE = /\x1b\[[0-?]*[ -/]*[@-~]/g;
+import { emptyState, pendingState } from "../../widgets/states.js";
 
 export const RUN_VIEW = {
   status: runStatus,
@@ -39,7 +33,7 @@ function runOverview(scope, current) {
   const { collections, pods } = podsOfWorkload(scope, current);
   const deleted = deletedPods(scope, current());
   const source = (pod) => ({ pod, container: RUN_CONTAINER, prefix: sizeOf(current()) > 1 ? pod.metadata.name : "" });
-  const archived = archivedLogs(scope);
+  const archived = keptLogs(scope, RUN_CONTAINER);
   const withoutPods = () => {
     if (pods().length > 0) return null;
     const [last] = deleted.records();
@@ -62,10 +56,6 @@ function runOverview(scope, current) {
 function runCard(job, pods, deleted) {
   const { metadata, spec } = job;
   const { label, reason } = runStatus(job, pods);
-  const logLink = ({ namespace, name, uid }) => [
-    link(href(["x", "history"], { log: `${namespace}/${name}/${uid}` }), name),
-    " ",
-  ];
   return card(
     "Run",
     facts([
@@ -76,7 +66,7 @@ function runCard(job, pods, deleted) {
       ["Resources", chips(pairs(resourcesOf(spec.template)))],
       ["Queue", metadata.labels?.["windlass.dev/queue"]],
       ["Job", link(objectHref("jobs.batch", metadata), "Pods and events")],
-      ["Earlier logs", deleted.slice(pods.length > 0 ? 0 : 1).map(logLink)],
+      ["Earlier logs", deleted.slice(pods.length > 0 ? 0 : 1).map(keptLogLink)],
     ]),
   );
 }
@@ -109,50 +99,4 @@ function filesContent(job) {
     h("p", `Fetched ${count(fetched.count, "file")}:`),
     h("p", { class: "files" }, chips(fetched.names), omitted > 0 && `and ${omitted} more`),
   ];
-}
-
-/** Return the history's `records()` of a run's deleted pods, newest first. Cancelling and evicting delete pods. */
-function deletedPods(scope, { metadata: { namespace, uid } }) {
-  if (!hasHistory()) return { records: () => [], state: () => null };
-  const query = {
-    namespace,
-    labelSelector: `batch.kubernetes.io/controller-uid=${uid}`,
-    deleted: true,
-    limit: MAX_DELETED_PODS,
-  };
-  const found = poll(scope, `${HISTORY}/pods`, { query, intervalMilliseconds: 15_000 });
-  return {
-    records: () => found.latest?.items.filter(({ started }) => started) ?? [],
-    state() {
-      if (found.error) return errorState(found.error);
-      return found.latest ? null : loadingState();
-    },
-  };
-}
-
-/** Return a function from a record to its log, which is loaded once. */
-function archivedLogs(scope) {
-  const logs = new Map();
-  const load = ({ namespace, name, uid }) => {
-    const log = {};
-    const query = { namespace, name, container: RUN_CONTAINER, tailLines: TAIL_LINES };
-    const onHeaders = (headers) => (log.missing = JSON.parse(headers.get("Windlass-Missing") ?? "[]"));
-    request(`${HISTORY}/pods/${encodeURIComponent(uid)}/log`, { query, accept: "*/*", signal: scope.signal, onHeaders })
-      .then(
-        (text) => (log.text = text.replace(ESCAPE_SEQUENCE, "")),
-        (error) => (log.error = error),
-      )
-      .then(scope.refresh);
-    return log;
-  };
-  return (record) => {
-    if (!logs.has(record.uid)) logs.set(record.uid, load(record));
-    const { text, error, missing } = logs.get(record.uid);
-    if (error) return errorState(error);
-    if (text === undefined) return loadingState();
-    return [
-      missing.map((part) => note(`Missing: ${part}`)),
-      text ? h("pre", { class: "code evidence" }, text) : emptyState("The log is empty."),
-    ];
-  };
 }

@@ -31,6 +31,9 @@ from windlass.testing.ports import free_port
 pytestmark = pytest.mark.chromium
 
 OVERVIEW_WATCHES = 10  # namespaces, nodes, ResourceSlices, pods, warnings and five kinds of workload
+CUT_OFF = """cells => cells
+    .filter(cell => cell.scrollWidth > cell.clientWidth + 1 || cell.getBoundingClientRect().right > innerWidth)
+    .map(cell => cell.textContent)"""
 
 
 def test_a_link_logs_in_one_browser_and_leaves_no_credential_in_the_url(browser, gateway):
@@ -159,6 +162,25 @@ def test_actions_need_confirmation(page, cluster, namespace):
         2,
         ["kubectl.kubernetes.io/restartedAt"],
     )
+
+    cluster.patch("deployments", "web", {"spec": {"paused": True}}, namespace)
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    limits = {"scaleTargetRef": target, "minReplicas": 2, "maxReplicas": 5}
+    metadata = {"name": "load", "namespace": namespace}
+    cluster.apply(
+        {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": metadata, "spec": limits}
+    )
+    page.reload()
+    dialog = page.get_by_role("dialog")
+    button(page, "Scale").click()
+    expect(dialog).to_contain_text("The autoscaler load overrides this number with one from 2 to 5.")
+    confirm(page, "Cancel")
+    button(page, "Restart").click()
+    expect(dialog).to_contain_text("paused, so no pod would be replaced")
+    button(dialog, "Restart").click()
+    expect(dialog.get_by_role("status")).to_contain_text("Nothing was changed.")
+    assert cluster.get("deployments", "web", namespace)["spec"]["template"] == spec["template"]
+    confirm(page, "Cancel")
     button(page, "Delete").click()
     confirm(page, "Delete")
     expect(page.get_by_text("This Deployment was deleted.")).to_be_visible()
@@ -247,7 +269,7 @@ def test_a_read_only_user_cannot_act(browser, cluster, namespace):
         logged_in(browser, gateway) as page,
     ):
         expect(page.get_by_label("Namespace")).to_have_value(namespace)
-        expect(page.get_by_role("region", name="CPU")).to_contain_text("free of 16")
+        expect(page.get_by_role("region", name="CPU")).to_contain_text("unrequested of 16")
         sections = page.get_by_label("Sections")
         for title in ("Runs", "Job queues", "History", "Workloads", "Events", "Images"):
             expect(link(sections, title)).to_be_visible()
@@ -358,12 +380,15 @@ def test_every_page_renders_at_phone_width(page, cluster, namespace):
         "r/persistentvolumes",
         *objects,
         "submit",
+        "x/history",
+        "x/queues",
         "",
     ):
         visit(page, route)
         expect(page.get_by_role("heading", level=1)).to_be_visible()
         expect(page.locator(".state:is(.loading, .failed)").filter(has_not_text="first measurement")).to_have_count(0)
         assert page.locator("main").evaluate("main => main.scrollWidth <= innerWidth"), route
+        assert page.locator("td:visible").evaluate_all(CUT_OFF) == [], route
     page.set_viewport_size(original)
 
 
@@ -391,7 +416,7 @@ def test_5000_pods_need_only_a_screen_of_rows(page, cluster):
 
 def test_an_open_page_polls_only_usage_and_the_diagnosis(browser, gateway):
     requests, frames = Counter(), []
-    paths = ("apis/metrics.k8s.io/v1beta1/nodes", "windlass.dev/diagnosis", "history.windlass.dev/v1/usage")
+    paths = ("apis/metrics.k8s.io/v1beta1/nodes", "windlass.dev/diagnosis", "history.windlass.dev/v1/usage", "livez")
     polled = {f"{gateway.origin}/cluster/{path}" for path in paths}
     with tab(browser) as page:
         page.clock.install()
@@ -411,6 +436,13 @@ def test_a_stopped_gateway_is_reported_and_a_new_one_needs_a_new_login(browser, 
         with gateway_thread(cluster.kubeconfig, port) as gateway:
             log_in(page, gateway)
             expect(page.get_by_label("Node capacity")).to_contain_text("node1")
+            held = []
+            page.route("**/livez", lambda route: held.append(route))  # noqa: PLW0108 - as a frozen server does
+            expect(page.locator(".outage")).to_contain_text("did not respond in time")
+            for route in held:
+                route.abort()
+            page.unroute("**/livez")
+            expect(page.locator(".outage")).to_be_empty()
         expect(page.get_by_text("Disconnected.")).to_be_visible()
         with gateway_thread(cluster.kubeconfig, port) as gateway:
             expect(page.get_by_role("heading", name="Log in to Windlass")).to_be_visible()

@@ -524,3 +524,10 @@ def test_events_are_whole_at_phone_width(page, cluster, namespace):
         fits = "it => it.scrollWidth <= it.clientWidth && it.getBoundingClientRect().right <= innerWidth"
         assert page.get_by_text("word end").evaluate(fits), route
     page.set_viewport_size(original)
+
+    cluster.apply(manifest("Event", "same", namespace, **content))
+    cluster.apply(manifest("Event", "other", namespace, **content | {"message": "another cause"}))
+    visit(page, f"?namespace={namespace}")
+    warnings = page.get_by_label("Recent warnings").locator("li")
+    expect(warnings).to_have_count(2)
+    expect(warnings.filter(has_text="and 1 more")).to_contain_text("word end")

@@ -25,6 +25,12 @@ def test_a_deleted_pod_has_its_usage_its_record_and_its_log(page, cluster, names
     with page.expect_request("**/usage?*sinceSeconds=3600&by=namespace"):
         page.get_by_label("Period").select_option("Last hour")
 
+    original = page.viewport_size
+    page.set_viewport_size({"width": 390, "height": 800})
+    expect(page.locator("table.list")).to_have_class("list wraps")
+    assert link(page, "import").evaluate("it => it.offsetWidth > 30 && it.offsetWidth <= it.parentNode.clientWidth")
+    page.set_viewport_size(original)
+
     link(page, "import").click()
     expect(page.locator("pre")).to_contain_text(MARKUP)
     expect(page.locator(".facts")).to_contain_text("Failed, Error, code 3")

@@ -62,17 +62,18 @@ export function tabs(entries) {
   );
 }
 
-/** Return a short table whose cells may wrap. For long or searchable lists, see `table`. */
+/** Return a short table whose cells may wrap, and are stacked on a phone. For long lists, see `table`. */
 export function grid(titles, rows) {
   const headers = titles.map((title) => h("th", title));
-  const cell = (content) => h("td", [content]);
+  const cell = (content, index) => h("td", { "data-label": titles[index] || null }, [content]);
   const row = (contents) => h("tr", contents.map(cell));
   const table = h("table", { class: "grid" }, h("thead", h("tr", headers)), h("tbody", rows.map(row)));
   return h("div", { class: "scroll-x" }, table);
 }
 
 export function checkbox(label, isChecked, onChange) {
-  const input = h("input", { type: "checkbox", checked: isChecked, onchange: () => onChange(input.checked) });
+  const onchange = ({ target }) => onChange(target.checked);
+  const input = h("input", { type: "checkbox", checked: isChecked, onchange });
   return h("label", { class: "check" }, input, label);
 }
 

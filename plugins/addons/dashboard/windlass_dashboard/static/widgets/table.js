@@ -9,6 +9,7 @@ import { emptyState, gapsNote, partialState } from "./states.js";
 const ROW_HEIGHT = 37; // as in widgets.css
 const OVERSCAN_ROWS = 8;
 const WRAPPED_ROWS_PER_STEP = 100;
+const PHONE = matchMedia("(max-width: 720px)"); // as in widgets.css
 const compareText = new Intl.Collator("en", { numeric: true }).compare;
 
 /**
@@ -18,7 +19,7 @@ const compareText = new Intl.Collator("en", { numeric: true }).compare;
  * search by. Optional: `cell(row)` to show instead, `order(row)` to sort by instead, `width` in pixels, and `isMinor`
  * to hide it on a phone. `rows()` replaces the sources' objects. `sort` is a column's title, after "-" for descending
  * order. `isPage` adds a search field, fills the page, and keeps the search and the order in the URL. `wraps` shows
- * long values whole, and on a phone stacks the cells of a row.
+ * long values whole. On a phone, every table wraps, and a row's cells flow like text, each with its column's title.
  */
 export const table = (scope, options) => new Table(scope, options).element;
 
@@ -39,10 +40,9 @@ class Table {
 
   constructor(scope, options) {
     this.#options = { sources: [], key: keyOf, empty: "Nothing here.", ...options };
-    const { isPage, sort, toolbar, wraps } = this.#options;
+    const { isPage, sort, toolbar } = this.#options;
     this.#search = (isPage && scope.query.q) || "";
     this.#sort = (isPage && scope.query.sort) || sort || "Name";
-    this.#table.classList.toggle("wraps", Boolean(wraps));
     this.element = h(
       "div",
       { class: isPage ? "table fill" : "table", onkeydown: (event) => this.#moveFocus(event) },
@@ -123,10 +123,11 @@ class Table {
   }
 
   #drawRows() {
-    const [first, end] = this.#options.wraps ? this.#wrappedRange() : this.#visibleRange();
+    const wraps = Boolean(this.#options.wraps) || PHONE.matches;
+    this.#table.classList.toggle("wraps", wraps);
+    const [first, end] = wraps ? this.#wrappedRange() : this.#visibleRange();
     const rows = this.#rows.slice(first, end);
-    const spacer = (count) =>
-      !this.#options.wraps && h("tr", { "aria-hidden": "true", style: `height: ${count * ROW_HEIGHT}px` });
+    const spacer = (count) => !wraps && h("tr", { "aria-hidden": "true", style: `height: ${count * ROW_HEIGHT}px` });
     update(
       this.#body,
       spacer(first),
@@ -168,7 +169,8 @@ class Table {
   }
 }
 
-function cell({ value, cell: render, isMinor }, row) {
+function cell({ title, value, cell: render, isMinor }, row) {
   const text = String(value(row) ?? "");
-  return h("td", { class: isMinor && "minor", title: text.length > 16 && text }, render ? render(row) : text);
+  const attributes = { class: isMinor && "minor", title: text.length > 16 && text, "data-label": title };
+  return h("td", attributes, render ? render(row) : text);
 }

@@ -1,10 +1,14 @@
 """The page of Compose projects, and how their Services appear on the other pages."""
 
+import json
+
 import pytest
+import yaml
 from playwright.sync_api import expect
 
 from tests.support.compose import translated
-from tests.support.dashboard_pages import MARKUP, SECONDS, button, confirm, link, visit
+from tests.support.dashboard import gateway_thread, user_kubeconfig
+from tests.support.dashboard_pages import MARKUP, SECONDS, button, confirm, link, logged_in, visit
 from windlass import ForbiddenError
 
 pytestmark = pytest.mark.chromium
@@ -73,3 +77,42 @@ def test_the_route_reads_as_the_caller(cluster):
     options = {"params": {"namespace": "shop"}, "headers": {"Impersonate-User": "stranger"}}
     with pytest.raises(ForbiddenError, match='"stranger" cannot list'):
         cluster.run(lambda client: client.raw("GET", "/compose.windlass.dev/projects", **options))
+
+
+def test_a_user_with_one_namespace_submits_a_project_and_removes_a_service(browser, cluster, namespace):
+    def preview(**services):
+        page.get_by_label("Manifests").fill(yaml.safe_dump({"name": "blog", "services": services}))
+        button(page, "Preview").click()
+
+    def deployed():
+        return sorted(found["metadata"]["name"] for found in cluster.list("deployments", namespace))
+
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"}
+    binding = {"metadata": {"name": "jane", "namespace": namespace}, "roleRef": role, "subjects": [{"kind": "User", "name": "jane"}]}  # fmt: skip
+    cluster.apply({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", **binding})
+    cluster.wait_for("clusterroles", "edit", lambda it: "deployments" in json.dumps(it["rules"]), seconds=SECONDS)
+    service = {"image": "app:1", "restart": "always", "stop_grace_period": "0s"}
+    with (
+        gateway_thread(user_kubeconfig(cluster, "jane"), namespace=namespace) as gateway,
+        logged_in(browser, gateway) as page,
+    ):
+        report = page.locator("main")
+        visit(page, "submit")
+        preview(web=service, worker=service)
+        expect(report).to_contain_text(f"goes to the namespace {namespace}, because you may not deploy to blog.")
+        button(page, "Apply").click()
+        expect(report).to_contain_text("Applied ")
+        assert deployed() == ["web", "worker"]
+
+        preview(web=service)
+        expect(page.get_by_text("No longer in the files")).to_contain_text("Deployment worker")
+        button(page, "Apply").click()
+        expect(report).to_contain_text("Applied ")
+        expect(report).to_contain_text("workloads keep running")
+        assert deployed() == ["web", "worker"]
+        button(page, "Preview").click()
+        page.get_by_label("Delete them").check()
+        expect(page.locator(".result", has_text=f"Deployment {namespace}/worker")).to_contain_text("Delete")
+        button(page, "Apply").click()
+        expect(report).to_contain_text("Applied ")
+        assert deployed() == ["web"]

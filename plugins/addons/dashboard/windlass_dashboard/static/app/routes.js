@@ -1,6 +1,7 @@
 // Which page a URL shows, and the navigation's entries.
 
 import { session } from "../cluster/gateway.js";
+import { RELEASES } from "../cluster/manifests.js";
 import { WORKLOADS } from "../cluster/relations.js";
 import { discover, resource } from "../cluster/resources.js";
 import { listPage } from "../pages/list.js";
@@ -8,6 +9,7 @@ import { objectPage } from "../pages/object.js";
 import { RUN_VIEW } from "../pages/object/run.js";
 import { overviewPage } from "../pages/overview.js";
 import { pluginsPage } from "../pages/plugins.js";
+import { releasesPage } from "../pages/releases.js";
 import { resourcesPage } from "../pages/resources.js";
 import { runsPage } from "../pages/runs.js";
 import { submitPage } from "../pages/submit.js";
@@ -18,6 +20,7 @@ const PAGES = new Map([
   ["", overviewPage],
   ["runs", runsPage],
   ["workloads", workloadsPage],
+  ["releases", releasesPage],
   ["resources", resourcesPage],
   ["plugins", pluginsPage],
   ["submit", submitPage],
@@ -49,6 +52,14 @@ export const sections = () => [
     segments: ["workloads"],
     covers: [...WORKLOADS, "replicasets.apps"],
     requires: mayList(...WORKLOADS),
+  },
+  {
+    group: "Applications",
+    title: "Releases",
+    key: "h",
+    segments: ["releases"],
+    covers: [RELEASES],
+    requires: mayList(RELEASES),
   },
   listSection("Applications", "Pods", "p", "pods"),
   listSection("Applications", "Services", "s", "services", "ingresses.networking.k8s.io"),

@@ -1,17 +1,70 @@
-// The manifests endpoint, which `windlass apply` also uses.
+// The requests that release an application: the manifests endpoint, which `windlass apply` also uses, and rollback.
+//
+// Both return the server's response, which has `results` for the objects, or {error} if it was rejected as a whole.
 
-import { request } from "./api.js";
+import { isAllowed, request } from "./api.js";
+import { pathOf, resource } from "./resources.js";
 
-/** Return {results}, one for each object, or {error} if the request was rejected as a whole. */
-export async function submitManifests(text, query) {
-  try {
-    return await request("/apis/windlass.dev/v1/manifests", {
-      method: "POST",
-      type: "application/yaml",
-      body: text,
-      query,
-    });
-  } catch (error) {
-    return error.status?.results ? { results: error.status.results } : { error };
+export const RELEASES = "releases.windlass.dev";
+
+const send = (path, options) =>
+  request(path, { method: "POST", ...options }).catch((error) => (error.status?.results ? error.status : { error }));
+
+export const submitManifests = (text, query) =>
+  send("/apis/windlass.dev/v1/manifests", { type: "application/yaml", body: text, query });
+
+export const rollBackTo = ({ metadata }, query) => send(pathOf(resource(RELEASES), metadata, "rollback"), { query });
+
+export const isAccepted = ({ error, results }) => !error && results.every((result) => !result.error);
+
+/** Return whether a result's object was converted from another format, such as Compose. */
+export const isConverted = ({ file }) => Boolean(file?.endsWith("(converted)"));
+
+/** The parameters of a dry run whose results can be shown as diffs. */
+export const DRY_RUN = { dryRun: "All", includeObject: true };
+
+/** Give each result of a dry run that changes an object the `stored` one, if the user may read it. */
+export async function addStoredObjects(results = []) {
+  const add = async (result) => {
+    const [version, group] = result.apiVersion.split("/").reverse();
+    const path = pathOf({ group, version, plural: result.resource, namespaced: true }, result);
+    result.stored = await request(path).catch(() => undefined);
+  };
+  await Promise.all(results.filter(({ action }) => ["configured", "replaced"].includes(action)).map(add));
+}
+
+/**
+ * Return the response of a dry run, with the `query` that applies it. It may also have:
+ *
+ *   deniedNamespace   a project's own namespace, if the project goes to the default one instead
+ *   removed           the results of the objects that the files no longer contain, if they were pruned
+ *   removalError      why those are unknown
+ */
+export async function previewManifests(text, options) {
+  let query = options;
+  let preview = await submitManifests(text, { ...query, ...DRY_RUN });
+  const deniedNamespace = await deniedNamespaceOf(preview, options.defaultNamespace);
+  if (deniedNamespace) {
+    query = { ...options, namespace: options.defaultNamespace };
+    preview = await submitManifests(text, { ...query, ...DRY_RUN });
   }
+  await addStoredObjects(preview.results);
+  const removals = preview.applySet && isAccepted(preview) && (await removalsOf(text, query));
+  return { ...preview, ...removals, query, deniedNamespace };
+}
+
+/** A converted project has the namespace of its name, to which a user with one namespace has no access. */
+async function deniedNamespaceOf({ results = [] }, defaultNamespace) {
+  const isDenied = (result) => isConverted(result) && result.namespace && result.error?.code === 403;
+  const namespace = results.find(isDenied)?.namespace;
+  if (!namespace || namespace === defaultNamespace) return undefined;
+  // A quota or a policy also responds with 403, and is no reason to deploy the project elsewhere.
+  const mayDeploy = await isAllowed("patch", "deployments.apps", { namespace }).catch(() => true);
+  return mayDeploy ? undefined : namespace;
+}
+
+async function removalsOf(text, query) {
+  const { error, results = [] } = await submitManifests(text, { ...query, dryRun: "All", prune: true });
+  const removalError = error ?? results.find((result) => result.error)?.error;
+  return removalError ? { removalError } : { removed: results.filter(({ document }) => !document) };
 }

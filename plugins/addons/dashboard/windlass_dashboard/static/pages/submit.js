@@ -1,46 +1,62 @@
 // Paste or drop manifests, review the diff of a dry run, and apply exactly what was reviewed.
 
-import { referenceHref } from "../app/router.js";
-import { request } from "../cluster/api.js";
 import { session } from "../cluster/gateway.js";
-import { submitManifests } from "../cluster/manifests.js";
+import { isAccepted, isConverted, previewManifests, submitManifests } from "../cluster/manifests.js";
 import { isSecret } from "../cluster/redaction.js";
-import { discover, pathOf } from "../cluster/resources.js";
+import { discover } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
-import { objectDiff } from "../widgets/code.js";
 import { Editor } from "../widgets/editor.js";
-import { badge, callout, card, checkbox, heading, link, muted, note, rejectionCallout } from "../widgets/parts.js";
+import { progress, requestFailure, resultCards, summary, waitingFields, waitingQuery } from "../widgets/outcome.js";
+import { callout, checkbox, heading, muted, prose } from "../widgets/parts.js";
 import { loadingState } from "../widgets/states.js";
 
-const LEVELS = { created: "ok", configured: "busy", unchanged: "idle", failed: "bad" };
-const PLANNED = { created: "Create", configured: "Change", unchanged: "Unchanged", failed: "Rejected" };
-const DONE = { created: "Created", configured: "Changed", unchanged: "Unchanged", failed: "Failed" };
-const PLACEHOLDER = "Paste YAML or JSON, or drop files here. Ctrl+Enter previews the changes.";
+const PLACEHOLDER = "Paste YAML, JSON or a Compose file, or drop files here. Ctrl+Enter previews the changes.";
 /** Survives a visit to another page, until a Secret in it is applied. It is never stored, because of such Secrets. */
 let draft = "";
 
 export function submitPage(scope) {
-  const options = { defaultNamespace: scope.namespace || session.namespace || "default", force: false };
+  const options = { defaultNamespace: scope.namespace || session.namespace || "default", force: false, applySet: "" };
+  const waiting = { wait: false, rollbackOnFailure: false };
   let outcome = null;
+  let applyingIn = ""; // the namespace, while the request is open
   let hasAppliedSecret = false;
   const show = (next) => {
     outcome = next;
     scope.refresh();
   };
-  const run = async (isDryRun) => {
+  const markError = ({ results }) => editor.mark(results?.find(({ error }) => error)?.line ?? 0);
+  const preview = async () => {
+    if (!canPreview()) return;
     const pending = { isPending: true };
     show(pending);
-    const result = await submit(editor.text, options, isDryRun);
-    if (!isDryRun && result.results?.some((one) => isSecret(one) && !one.error)) {
+    const result = await previewManifests(editor.text, { ...options });
+    if (outcome !== pending) return; // an edit outdates a preview, but not what was applied
+    markError(result);
+    show({ ...result, isDryRun: true, namespace: namespaceOf(result), prunes: false });
+  };
+  const apply = async () => {
+    if (!canApply()) return;
+    const { text } = editor;
+    const { query, prunes, removed, namespace } = outcome;
+    applyingIn = namespace;
+    show(null);
+    const result = await submitManifests(text, { ...query, ...waitingQuery(waiting), prune: prunes });
+    if (result.results?.some((one) => isSecret(one) && !["failed", "skipped"].includes(one.action))) {
       hasAppliedSecret = true;
       draft = "";
     }
-    if (outcome === pending) editor.mark(result.results?.find(({ error }) => error)?.line ?? 0);
-    if (outcome === pending || !isDryRun) show(result); // an edit outdates a preview, but not what was applied
+    if (result.results?.some(({ kind }) => kind === "CustomResourceDefinition")) await discover().catch(() => {});
+    if (editor.text === text) markError(result);
+    applyingIn = "";
+    show({ ...result, isDryRun: false, namespace, removed: prunes ? [] : removed });
   };
   const onEdit = () => {
     if (!hasAppliedSecret) draft = editor.text;
+    show(null);
+  };
+  const setOption = (name, value) => {
+    options[name] = value;
     show(null);
   };
   const load = async (files) => {
@@ -48,11 +64,10 @@ export function submitPage(scope) {
       editor.text = (await Promise.all([...files].map(readText))).join("\n---\n");
       onEdit();
     } catch (error) {
-      show({ error: new Error(`Cannot read the files: ${error.message}`) });
+      show({ error: new Error(`Cannot read the files: ${error.message}`), isDryRun: true });
     }
   };
-  const onSubmit = () => run(true);
-  const editor = new Editor({ label: "Manifests", text: draft, placeholder: PLACEHOLDER, onEdit, onSubmit });
+  const editor = new Editor({ label: "Manifests", text: draft, placeholder: PLACEHOLDER, onEdit, onSubmit: preview });
   acceptFiles(editor.element, load);
   const picker = h("input", {
     type: "file",
@@ -60,32 +75,39 @@ export function submitPage(scope) {
     hidden: true,
     onchange: () => load(picker.files).then(() => (picker.value = "")),
   });
-  const canPreview = () => editor.text.trim() && !outcome?.isPending;
-  const canApply = () => outcome?.isDryRun && outcome.results?.every(({ error }) => !error);
+  const canPreview = () => editor.text.trim() && !outcome?.isPending && !applyingIn;
+  const canApply = () => outcome?.isDryRun && isAccepted(outcome);
+  const onPrune = (prunes) => show({ ...outcome, prunes });
   return [
     heading("Submit"),
     editor.element,
     h(
       "div",
       { class: "toolbar" },
+      applicationField((name) => setOption("applySet", name)),
+      checkbox("Force conflicts", false, (isOn) => setOption("force", isOn)),
+      waitingFields(waiting),
+    ),
+    h(
+      "div",
+      { class: "toolbar" },
       scope.live(() => [
-        h("button", { class: !canApply() && "primary", disabled: !canPreview(), onclick: () => run(true) }, "Preview"),
-        h(
-          "button",
-          { class: canApply() && "primary", disabled: !canApply(), onclick: () => canApply() && run(false) },
-          "Apply",
-        ),
+        h("button", { class: !canApply() && "primary", disabled: !canPreview(), onclick: preview }, "Preview"),
+        h("button", { class: canApply() && "primary", disabled: !canApply(), onclick: apply }, "Apply"),
       ]),
       h("button", { onclick: () => picker.click() }, "Open files…"),
       picker,
-      checkbox("Force conflicts", false, (isOn) => {
-        options.force = isOn;
-        show(null);
-      }),
-      muted(`Default namespace: ${options.defaultNamespace}`),
+      muted(`Default namespace: ${options.defaultNamespace}. A Compose project has its own.`),
     ),
-    scope.live(() => outcome && report(outcome)),
+    scope.live(() => (applyingIn ? progress(scope, applyingIn) : outcome && report(outcome, onPrune))),
   ];
+}
+
+function applicationField(onChange) {
+  const oninput = ({ target }) => onChange(target.value.trim());
+  const title = "Names the releases, and finds the objects that have left the files. A Compose project needs none.";
+  const input = h("input", { placeholder: "optional", spellcheck: "false", oninput });
+  return h("label", { class: "check", title }, "Application", input);
 }
 
 function acceptFiles(element, onFiles) {
@@ -104,60 +126,46 @@ async function readText(file) {
   return new TextDecoder(encoding).decode(data);
 }
 
-/** Return {isDryRun, results}, or {error} if the request was rejected as a whole. */
-async function submit(text, options, isDryRun) {
-  const query = { ...options, dryRun: isDryRun && "All", includeObject: isDryRun };
-  const { results, error } = await submitManifests(text, query);
-  if (error) return { error };
-  if (isDryRun) await Promise.all(results.filter(({ action }) => action === "configured").map(addStoredObject));
-  else if (results.some(({ kind }) => kind === "CustomResourceDefinition")) await discover().catch(() => {});
-  return { isDryRun, results };
+/** Return the namespace of the release. */
+function namespaceOf({ results = [], query }) {
+  const ofProject = results.find((result) => isConverted(result) && result.namespace);
+  return ofProject?.namespace ?? query.defaultNamespace;
 }
 
-async function addStoredObject(result) {
-  const [version, group] = result.apiVersion.split("/").reverse();
-  const path = pathOf({ group, version, plural: result.resource, namespaced: true }, result);
-  result.stored = await request(path).catch(() => undefined);
-}
-
-function report({ isPending, error, isDryRun, results }) {
+function report(outcome, onPrune) {
+  const { isPending, error, isDryRun, results, deniedNamespace, namespace, prunes, removed } = outcome;
   if (isPending) return loadingState("Sending…");
-  if (error) return rejectionCallout({ message: error.message, hint: error.status?.hint });
-  const failed = results.filter((result) => result.error);
-  const accepted = results.filter((result) => !result.error);
-  const cards = [...failed, ...accepted].map((result) => resultCard(result, isDryRun));
-  return [summary(failed.length, results.length, isDryRun), cards];
+  const relocation =
+    deniedNamespace &&
+    callout(
+      "busy",
+      `The project goes to the namespace ${namespace}, because you may not deploy to ${deniedNamespace}.`,
+    );
+  if (error) return [relocation, requestFailure(error, outcome)];
+  const all = count(results.filter(({ document }) => document).length, "object");
+  const success = isDryRun ? `Dry run of ${all}. Nothing was changed yet.` : `Applied ${all}.`;
+  return [
+    relocation,
+    summary(outcome, { ...outcome, success }),
+    leftovers(outcome, onPrune),
+    resultCards(prunes ? [...results, ...removed] : results, isDryRun),
+  ];
 }
 
-function summary(failures, total, isDryRun) {
-  const all = count(total, "object");
-  if (failures > 0) {
-    const outcome = isDryRun ? "would be rejected. Nothing was changed." : "failed. The others were applied.";
-    return callout("bad", `${failures} of ${all} ${outcome}`);
+/** Name the objects that the files no longer contain. As with `windlass apply`, they are deleted only on request. */
+function leftovers({ isDryRun, removed = [], removalError, prunes }, onPrune) {
+  if (removalError) {
+    return callout(
+      "busy",
+      "Objects that have left the files stay, and cannot be listed: ",
+      prose(removalError.message),
+    );
   }
-  if (isDryRun) return callout("idle", `Dry run of ${all}. Nothing was changed yet.`);
-  return callout("ok", `Applied ${all}.`);
-}
-
-function resultCard(result, isDryRun) {
-  const { kind, namespace, name, action, line, error, hint, warnings = [] } = result;
-  const exists = !error && !(isDryRun && action === "created");
-  return card(
-    null,
-    h(
-      "div",
-      { class: "toolbar" },
-      badge({ level: LEVELS[action], label: (isDryRun ? PLANNED : DONE)[action] }),
-      h("span", muted(`${kind} `), link(exists && referenceHref(result), namespace ? `${namespace}/${name}` : name)),
-    ),
-    error && rejectionCallout({ message: error.message, line, hint }),
-    warnings.map((warning) => callout("busy", warning)),
-    isDryRun && !error && action !== "unchanged" && diff(result),
-  );
-}
-
-function diff({ action, object, stored }) {
-  if (!object) return note("There is no diff, because the object depends on another one that does not exist yet.");
-  if (action === "configured" && !stored) return note("There is no diff, because the current object cannot be read.");
-  return objectDiff(stored, object);
+  if (removed.length === 0) return null;
+  const names = removed.map(({ kind, name }) => `${kind} ${name}`).join(", ");
+  const effect = prunes ? "" : " They stay in the cluster, and workloads keep running.";
+  return [
+    callout("busy", `No longer in the files: ${names}.${effect}`),
+    isDryRun && checkbox("Delete them, except for data", prunes, onPrune),
+  ];
 }

@@ -225,7 +225,7 @@ def _decode(context: RequestContext, target: Target, body: Body) -> Obj:
     report_unknown(kind, [], body, context)
     check_types(kind, decoded.errors)
     wrong = [f".{path}: field not declared in schema" for path in decoded.unknown]
-    config: Obj = _without_defaults(decoded.obj, sent)
+    config: Obj = without_defaults(decoded.obj, sent)
     wrong += [f"{path}: duplicate entries for key {key}" for path, key in duplicates(shape_for(kind), config)]
     if wrong:
         listed = wrong[0] if len(wrong) == 1 else "errors:\n" + "\n".join(f"  {line}" for line in wrong)
@@ -235,14 +235,14 @@ def _decode(context: RequestContext, target: Target, body: Body) -> Obj:
     return config
 
 
-def _without_defaults(decoded: Any, raw: Any) -> Any:
+def without_defaults(decoded: Any, raw: Any) -> Any:
     """Return a decoded value without what the decoder filled in. A null stays: its sender owns the field."""
     if isinstance(decoded, Mapping) and isinstance(raw, Mapping):
         return {
-            key: None if value is None else _without_defaults(decoded[key], value)
+            key: None if value is None else without_defaults(decoded[key], value)
             for key, value in raw.items()
             if key in decoded or value is None
         }
     if isinstance(decoded, list) and isinstance(raw, list) and len(decoded) == len(raw):
-        return [_without_defaults(item, sent) for item, sent in zip(decoded, raw, strict=True)]
+        return [without_defaults(item, sent) for item, sent in zip(decoded, raw, strict=True)]
     return decoded

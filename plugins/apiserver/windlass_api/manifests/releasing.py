@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 
 import orjson
 
+from windlass.api.http.context import BEFORE_MERGE
 from windlass.apimachinery.types import Obj
 from windlass.client.client import APPLY_PATCH, MERGE_PATCH
 from windlass.client.messages import HttpRequest, path_of
@@ -12,6 +13,7 @@ from windlass.objects import labels_of
 from windlass_api.manifests.applyset import RECORD_MANAGER, RECORDS
 from windlass_api.manifests.creation import applier_of, is_recreated
 from windlass_api.manifests.members import Member
+from windlass_api.manifests.merging.rules import Rules
 from windlass_api.manifests.subrequests import Subrequests
 
 RELEASED = "released, because these files did not create it"
@@ -37,7 +39,9 @@ async def release(subrequests: Subrequests, member: Member, params: Params, *, s
         body = orjson.dumps({"apiVersion": member.resource.api_version, "kind": identity.kind, "metadata": metadata})
         query = [*params, ("fieldManager", entry["manager"])]
         try:
-            response = await subrequests.send(HttpRequest("PATCH", path, query, {"Content-Type": APPLY_PATCH}, body))
+            request = HttpRequest("PATCH", path, query, {"Content-Type": APPLY_PATCH}, body)
+            rules = Rules(entry["manager"], force=False, succeeds_kubectl=False)
+            response = await subrequests.send(request, {BEFORE_MERGE: rules})
         except InvalidError:
             outcome = f"{NOT_CREATED}; their fields stay, because it would be invalid without them"
         else:

@@ -1,23 +1,24 @@
-"""Warnings for an apply that succeeds, as in Kubernetes, but does not do what the manifest suggests. Pure."""
+"""Warnings for an apply that succeeds, but leaves something that the manifest does not have. Pure."""
+
+from collections.abc import Callable
 
 from windlass.apimachinery.types import Obj
 from windlass.wording import shortened
 from windlass_api.manifests.conflicts import MAX_LISTED
+from windlass_api.manifests.merging.handover import is_kubectl_apply, is_original
 
-CREATORS = ("windlass-create", "kubectl-create")
-"""Field managers that write an object once, and so never remove their keys."""
+KINDS = ("ConfigMap", "Secret")
 SECTIONS = ("data", "binaryData", "stringData")
 
 
 def leftover_key_warnings(declared: Obj, before: Obj, applied: Obj) -> list[str]:
-    """Warn about keys of a ConfigMap or Secret that the manifest lacks, and that no other client maintains."""
-    if declared["apiVersion"] != "v1" or declared["kind"] not in ("ConfigMap", "Secret"):
-        return []
+    """Warn about keys of a ConfigMap or Secret that the manifest never had, and that no other client maintains."""
     declared_keys = _keys(declared)
     if not declared_keys:  # the manifest only adds metadata, or is a placeholder for a controller
         return []
-    kept = _keys(before) & _keys(applied)
-    leftovers = sorted(kept - declared_keys - _maintained_keys(applied))
+    is_patch = declared_keys.isdisjoint(_owned_keys(before, is_kubectl_apply))
+    maintained = _owned_keys(applied, lambda entry: not is_original(entry) or (is_patch and is_kubectl_apply(entry)))
+    leftovers = sorted((_keys(before) & _keys(applied)) - declared_keys - maintained)
     if not leftovers:
         return []
     listed = shortened(leftovers, MAX_LISTED)
@@ -28,11 +29,9 @@ def _keys(obj: Obj) -> set[str]:
     return {key for section in SECTIONS for key in obj.get(section) or ()}
 
 
-def _maintained_keys(obj: Obj) -> set[str]:
+def _owned_keys(obj: Obj, is_owner: Callable[[Obj], bool]) -> set[str]:
     keys: set[str] = set()
-    for entry in obj["metadata"].get("managedFields") or ():
-        if entry.get("manager") in CREATORS:
-            continue
+    for entry in filter(is_owner, obj["metadata"].get("managedFields") or ()):
         fields = entry.get("fieldsV1") or {}
         for section in SECTIONS:
             keys.update(name.removeprefix("f:") for name in fields.get(f"f:{section}") or ())

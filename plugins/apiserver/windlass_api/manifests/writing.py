@@ -1,16 +1,18 @@
 """Write one object of the files with a server-side apply."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import orjson
 
+from windlass.api.http.context import BEFORE_MERGE
 from windlass.apimachinery.types import Obj
 from windlass.client.client import APPLY_PATCH
 from windlass.client.messages import HttpRequest, HttpResponse
 from windlass.errors import ConflictError
+from windlass_api.manifests import surprises
 from windlass_api.manifests.conflicts import takeover_warnings
+from windlass_api.manifests.merging.rules import Rules
 from windlass_api.manifests.subrequests import Subrequests
-from windlass_api.manifests.surprises import leftover_key_warnings
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,26 +35,28 @@ async def write(
     `before` is the stored object: {} if there is none, or None if the caller may not read it.
     """
     body = orjson.dumps(obj)
-    response, warnings = await _send(subrequests, path, body, options)
-    return response, warnings + leftover_key_warnings(obj, before or {}, orjson.loads(response.body))
+    try:
+        response, warnings = await _send(subrequests, path, body, options)
+    except ConflictError as error:
+        takeovers = takeover_warnings(error, overrides_edits=options.overrides_edits)
+        if takeovers is None:
+            raise
+        response, warnings = await _send(subrequests, path, body, replace(options, force=True))
+        warnings += takeovers
+    if before and obj["apiVersion"] == "v1" and obj["kind"] in surprises.KINDS:
+        warnings += surprises.leftover_key_warnings(obj, before, orjson.loads(response.body))
+    return response, warnings
 
 
 async def _send(
     subrequests: Subrequests, path: str, body: bytes, options: WriteOptions
 ) -> tuple[HttpResponse, list[str]]:
-    try:
-        return await subrequests.send(_apply_request(path, body, options, force=options.force)), []
-    except ConflictError as error:
-        warnings = takeover_warnings(error, overrides_edits=options.overrides_edits)
-        if warnings is None:
-            raise
-    return await subrequests.send(_apply_request(path, body, options, force=True)), warnings
-
-
-def _apply_request(path: str, body: bytes, options: WriteOptions, *, force: bool) -> HttpRequest:
     params = [("fieldManager", options.field_manager), ("fieldValidation", options.field_validation)]
     if options.dry_run:
         params.append(("dryRun", "All"))
-    if force:
+    if options.force:
         params.append(("force", "true"))
-    return HttpRequest("PATCH", path, params, {"Content-Type": APPLY_PATCH}, body)
+    rules = Rules(options.field_manager, force=options.force, succeeds_kubectl=options.overrides_edits)
+    request = HttpRequest("PATCH", path, params, {"Content-Type": APPLY_PATCH}, body)
+    response = await subrequests.send(request, {BEFORE_MERGE: rules})
+    return response, rules.warnings

@@ -209,7 +209,7 @@ async def test_the_file_does_not_replace_an_autoscaler_or_kubectl(api):
 )
 async def test_a_default_in_an_atomic_field_is_no_conflict_with_kubectl(api, source, other):
     text = DEPLOYMENT.replace('value: "80"', f"valueFrom: {{{source}}}") + "      volumes: [{name: v, emptyDir: {}}]\n"
-    await api.ok("POST", WEB.replace("/web", "?fieldManager=kubectl-client-side-apply"), yaml.safe_load(text))
+    await api.ok("POST", WEB.replace("/web", "?fieldManager=kubectl-create"), yaml.safe_load(text))
     assert (await hint_for(api, text.replace(source, other))).startswith("kubectl has set")
     scaled = text.replace("replicas: 2", "replicas: 0")
     assert (await hint_for(api, scaled)).startswith("kubectl has set spec.replicas;")

@@ -78,9 +78,9 @@ def intercept(monkeypatch):
     """Call a coroutine function before each subrequest."""
 
     def install(before):
-        async def send_after(self, request):
+        async def send_after(self, request, *scope_keys):
             await before(request)
-            return await original(self, request)
+            return await original(self, request, *scope_keys)
 
         monkeypatch.setattr(Subrequests, "send", send_after)
 

@@ -65,9 +65,10 @@ def test_apply_names_the_keys_that_remain_from_create(user, apply, command, kind
     assert apply(kind, data={"new": "Mg=="}) == ""
 
 
-def test_apply_names_a_key_that_remains_from_string_data(apply):
+def test_apply_removes_a_key_that_leaves_string_data(user, apply):
     assert apply("Secret", stringData={"old": "1", "new": "1"}) == ""
-    assert "keys that the file does not have: old;" in apply("Secret", stringData={"new": "1"})
+    assert apply("Secret", stringData={"new": "1"}) == ""
+    assert set(user.get("secrets", "a")["data"]) == {"new"}
 
 
 def test_apply_does_not_warn_about_removed_keys_or_those_of_another_manager(user, apply):

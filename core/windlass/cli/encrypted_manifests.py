@@ -36,7 +36,7 @@ def decrypt_manifests(name: str, content: bytes, budget: Budget, *, names_only: 
             return ""
         return document if is_built else sops.yaml_mac(document) or document
 
-    parts = []
+    parts: list[str] = []
     for encryption, documents in groupby(_DOCUMENT_START.split(decode_text(content)), encryption_of):
         text = "".join(documents)
         if encryption:

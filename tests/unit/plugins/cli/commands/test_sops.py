@@ -75,6 +75,7 @@ def test_ciphertext_is_noticed_in_wrapped_base64(prefix):
     assert may_have_ciphertext(base64.encodebytes(f"{' ' * 48}{prefix}{enc('b')}".encode()))
 
 
+@pytest.mark.long
 def test_a_directory_is_applied_and_then_found_and_deleted_without_a_key(user, monkeypatch):
     Path(".sops.yaml").write_text("creation_rules: []\n")
     joined = [yaml_file(secret("a", "one"), secret("b", "two")), PLAIN, yaml_file(secret("c", "three"))]
@@ -92,6 +93,11 @@ def test_an_encrypted_name_is_decrypted_for_a_deletion(user):
     Path("a.yaml").write_text(yaml_file(secret(enc("db"))))
     assert user.ok("apply -f a.yaml") == "secret/db created\n"
     assert user.ok("delete -f a.yaml") == "secret/db deleted\n"
+
+
+def test_a_deletion_reports_an_encrypted_object_without_a_name(user):
+    Path("a.yaml").write_text(yaml_file(f"apiVersion: v1\nkind: Secret\ntype: {enc('a')}\n"))
+    assert "metadata.name is required" in user("delete -f a.yaml").err
 
 
 @pytest.mark.parametrize(
@@ -181,6 +187,7 @@ secrets:
 """
 
 
+@pytest.mark.long
 def test_compose_decrypts_all_but_bind_mounts(user):
     Path("compose.yaml").write_text(yaml_file(COMPOSE.replace("web:1", enc("web:1"))))
     Path(".env").write_text(env_file(A="one"))
@@ -205,8 +212,10 @@ def test_ciphertext_from_a_variable_is_rejected(user, monkeypatch):
         with_data(password=enc("a")),
         binary_file(secret()),
         yaml_file(f"services:\n  web:\n    image: {enc('a')}\n"),
+        ini_file(f"[s]\na = {enc('b')}\n"),
+        f"{PLAIN}---\n{enc('a')}\n",
     ],
-    ids=["some fields", "all fields", "json", "base64", "binary", "compose"],
+    ids=["some fields", "all fields", "json", "base64", "binary", "compose", "not yaml", "not an object"],
 )
 def test_the_endpoint_rejects_ciphertext_and_changes_nothing(user, text):
     async def submit(client):

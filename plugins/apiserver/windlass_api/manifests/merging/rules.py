@@ -106,9 +106,9 @@ class _Draft:
         manual = [entry for entry in self._others if is_manual(entry) and self._is_comparable(entry)]
         if not manual or (self._mine and not self._is_comparable(self._mine)):
             return []
-        changed = self._changed(with_defaults=True)
-        if self._claimed == self._applied and not changed and not self._has_recorded_secret():
+        if self._claimed == self._applied and not self._changes_any(manual) and not self._has_recorded_secret():
             return []
+        changed = self._changed(with_defaults=True)
         recorded = self._recorded()
         original = union_of([recorded, *map(self._fields_of, filter(is_original, manual))])
         all_manual = union_of([original, *map(self._fields_of, manual)])
@@ -169,6 +169,10 @@ class _Draft:
                 self._kind.strategy.default(merged)
         changed = compare(self._shape, self._live, merged).changed or {}
         return {step: node for step, node in changed.items() if step != "f:stringData" or not _is_secret(self._kind)}
+
+    def _changes_any(self, entries: list[Entry]) -> bool:
+        changed = self._changed()
+        return any(intersection(changed, entry["fieldsV1"]) for entry in entries)
 
     def _conflicts(self, fields: FieldSet) -> list[Conflict]:
         return [

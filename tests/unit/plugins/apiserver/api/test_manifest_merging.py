@@ -153,6 +153,7 @@ PAIRS = {
 }  # fmt: skip
 
 
+@pytest.mark.long
 @FIRST_WRITERS
 @pytest.mark.parametrize("pair", PAIRS)
 async def test_a_changed_file_gives_what_a_fresh_apply_gives(api, first, pair):
@@ -163,6 +164,7 @@ async def test_a_changed_file_gives_what_a_fresh_apply_gives(api, first, pair):
         await api.ok("DELETE", path_of(new))
 
 
+@pytest.mark.long
 @KUBECTL
 @pytest.mark.parametrize("pair", PAIRS)
 async def test_a_field_that_kubectl_shares_leaves_with_the_file(api, kubectl, pair):

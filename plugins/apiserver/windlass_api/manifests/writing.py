@@ -43,8 +43,8 @@ async def write(
             raise
         response, warnings = await _send(subrequests, path, body, replace(options, force=True))
         warnings += takeovers
-    if before and obj["apiVersion"] == "v1" and obj["kind"] in surprises.KINDS:
-        warnings += surprises.leftover_key_warnings(obj, before, orjson.loads(response.body))
+    if before:
+        warnings += surprises.leftover_warnings(obj, before, response.body)
     return response, warnings
 
 

@@ -8,12 +8,14 @@ from itertools import islice
 import orjson
 
 from windlass.aio.fairness import offload
+from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
-from windlass.client.messages import HttpRequest
+from windlass.client.messages import HttpRequest, path_of
 from windlass.errors import ApiError, BadRequestError, ConflictError, InvalidError
 from windlass.logs import get_logger
 from windlass_api.manifests.conflicts import conflict_hints
 from windlass_api.manifests.hints.fields import field_hints
+from windlass_api.manifests.hints.immutable import immutable_hints, is_immutable_change
 from windlass_api.manifests.hints.kinds import kind_hints, served_kinds
 from windlass_api.manifests.hints.schemas import Schema
 from windlass_api.manifests.results import Result, UnknownKindError
@@ -53,8 +55,19 @@ class Advisor:
             return await offload(kind_hints, manifest, [kind for group in groups for kind in served_kinds(group)])
         if isinstance(error, ConflictError):
             return list(conflict_hints(error))
-        if not isinstance(error, BadRequestError | InvalidError):
-            return []
+        hints = await self._immutable_hints(result) if error and is_immutable_change(error) else []
+        if isinstance(error, BadRequestError | InvalidError):
+            hints += await self._field_hints(manifest)
+        return hints
+
+    async def _immutable_hints(self, result: Result) -> list[str]:
+        assert result.resource is not None
+        stored: Obj = {}
+        with suppress(ApiError):
+            stored = await self._subrequests.get(path_of(result.resource, result.namespace, result.manifest.name))
+        return immutable_hints(result.identity, result.manifest.obj, stored)
+
+    async def _field_hints(self, manifest: Manifest) -> list[str]:
         prefix = "apis" if "/" in manifest.api_version else "api"
         schema = Schema.of_kind(await self._document(f"/openapi/v3/{prefix}/{manifest.api_version}"), manifest.kind)
         return await offload(field_hints, manifest, schema) if schema else []

@@ -16,6 +16,8 @@ const ACTIONS = {
   replaced: { level: "busy", planned: "Replace", done: "Replaced" },
   configured: { level: "busy", planned: "Change", done: "Changed" },
   created: { level: "ok", planned: "Create", done: "Created" },
+  ran: { level: "ok", planned: "Run", done: "Ran" },
+  undone: { level: "idle", planned: "Undo", done: "Undone" },
   skipped: { level: "idle", planned: "Skipped", done: "Skipped" },
   unchanged: { level: "idle", planned: "Unchanged", done: "Unchanged" },
   absent: { level: "idle", planned: "Absent", done: "Absent" },

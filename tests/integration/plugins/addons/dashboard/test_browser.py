@@ -269,7 +269,7 @@ def test_a_read_only_user_cannot_act(browser, cluster, namespace):
         logged_in(browser, gateway) as page,
     ):
         expect(page.get_by_label("Namespace")).to_have_value(namespace)
-        expect(page.get_by_role("region", name="CPU")).to_contain_text("unrequested of 16")
+        expect(page.get_by_role("region", name="CPU")).to_contain_text(re.compile("unrequested.*16 in total"))
         sections = page.get_by_label("Sections")
         for title in ("Runs", "Job queues", "History", "Workloads", "Events", "Images"):
             expect(link(sections, title)).to_be_visible()

@@ -26,14 +26,15 @@ export function capacityTiles(nodes) {
       { level: "idle", label: "unavailable", count: unavailable },
     ];
     // A device is held by the pod that requests it. Pods can use more CPU and memory than they request, or less.
-    const remaining = `${isDevice(name) ? "free" : "unrequested"} of ${format(total)}`;
+    const remaining = isDevice(name) ? `free of ${format(total)}` : "unrequested";
+    const usage = used === undefined ? `${format(total)} in total` : `${format(used)} of ${format(total)} in use`;
     return h(
       "section",
       { key: name, class: "card tile", "aria-label": title },
       h("h2", title),
       h("strong", Number.isNaN(free) ? format(total) : [format(free), " ", h("small", remaining)]),
       shareBar(shares, total, format),
-      used !== undefined && h("div", { class: "legend" }, `${format(used)} in use`),
+      !isDevice(name) && h("div", { class: "legend" }, usage),
     );
   });
 }

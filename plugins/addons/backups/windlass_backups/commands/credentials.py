@@ -36,9 +36,9 @@ def credential_options(command: Callable[..., None]) -> Callable[..., None]:
         **others: Any,
     ) -> None:
         files = {SSH_KEY: ssh_key_file, KNOWN_HOSTS: known_hosts_file, "ca.crt": ca_file}
-        credentials = {key: _read(file) for key, file in files.items() if file}
+        credentials = {key: _read(file, key) for key, file in files.items() if file}
         # The keys of stored backups derive from these exact bytes, a byte order mark included.
-        credentials["password"] = _read(password_file, bytes.decode).strip()
+        credentials["password"] = _read(password_file, "--password-file", bytes.decode).strip()
         if url.startswith("s3:"):
             credentials |= {variable: os.environ[variable] for variable in S3_VARIABLES if os.environ.get(variable)}
         if url.startswith("sftp:") and not (ssh_key_file and known_hosts_file):
@@ -48,8 +48,8 @@ def credential_options(command: Callable[..., None]) -> Callable[..., None]:
     return run
 
 
-def _read(file: BinaryIO, decode: Callable[[bytes], str] = decode_text) -> str:
-    content = decrypted(file.name, file.read(MAX_FILE_BYTES + 1))
+def _read(file: BinaryIO, name: str, decode: Callable[[bytes], str] = decode_text) -> str:
+    content = decrypted(name, file.read(MAX_FILE_BYTES + 1))
     with suppress(UnicodeDecodeError, EncodingError):
         if content.strip() and len(content) <= MAX_FILE_BYTES:
             return decode(content)

@@ -6,7 +6,7 @@ sorts and adds fields, which invalidates the checksum, and its generators put en
 
 import base64
 import re
-from itertools import groupby
+from itertools import filterfalse, groupby
 from typing import Any
 
 from windlass.apimachinery.parsing.ciphertext import KEEP_HINT, decoded, find_ciphertext, stays_encrypted
@@ -37,8 +37,9 @@ def decrypt_manifests(name: str, content: bytes, budget: Budget, *, names_only: 
         return document if is_built else sops.yaml_mac(document) or document
 
     parts: list[str] = []
-    for encryption, documents in groupby(_DOCUMENT_START.split(decode_text(content)), encryption_of):
-        text = "".join(documents)
+    documents = filterfalse(sops.is_only_metadata, _DOCUMENT_START.split(decode_text(content)))
+    for encryption, of_one_file in groupby(documents, encryption_of):
+        text = "".join(of_one_file)
         if encryption:
             separator = "---\n" if parts else ""
             text = separator + sops.decrypt(name, text, checks_mac=not is_built).decode()

@@ -42,6 +42,12 @@ def yaml_mac(document: str) -> str:
     return mac[1] if mac else ""
 
 
+def is_only_metadata(document: str) -> bool:
+    """Return whether a YAML document was empty before its encryption. sops would decrypt it to `{}`."""
+    lines = _YAML_METADATA.sub("", document).splitlines()
+    return bool(yaml_mac(document)) and all(line.startswith(("#", "---")) or not line.strip() for line in lines)
+
+
 def format_of(name: str, text: str) -> str:
     """Return sops' name for the format of an encrypted file, or '' if the text has no metadata of sops."""
     if yaml_mac(text):

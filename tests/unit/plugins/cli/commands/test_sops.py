@@ -78,7 +78,11 @@ def test_ciphertext_is_noticed_in_wrapped_base64(prefix):
 @pytest.mark.long
 def test_a_directory_is_applied_and_then_found_and_deleted_without_a_key(user, monkeypatch):
     Path(".sops.yaml").write_text("creation_rules: []\n")
-    joined = [yaml_file(secret("a", "one"), secret("b", "two")), PLAIN, yaml_file(secret("c", "three"))]
+    joined = [
+        yaml_file(secret("a", "one"), secret("b", "two")),
+        PLAIN,
+        yaml_file("# empty\n", secret("c", "three"), ""),
+    ]
     Path("all.yaml").write_text("---\n".join(joined))
     Path("d.json").write_text(json_file(yaml.safe_load(secret("d", "four"))))
     user.ok("apply -f .")

@@ -25,6 +25,7 @@ from windlass.testing.clock import FakeClock
 from windlass_kinds.objects.access import CREATED_FOR, HAS_USERS, ISOLATION_POLICY, isolation_of
 from windlass_users.namespaces import ENFORCE, MEMBER, PRIORITIES
 from windlass_users.patterns import creation, guards
+from windlass_users.patterns.authorizer import PatternAuthorizer
 from windlass_users.patterns.controller import PatternController
 from windlass_users.patterns.guards import QUOTA
 from windlass_users.patterns.namespace_admission import NamespaceAdmission
@@ -477,3 +478,49 @@ def test_bad_options_add_no_user(ci, options, message):
 def test_a_pattern_is_not_replaced(ci):
     ci.add()
     assert "exists with the pattern" in ci.users(f"add {ci.name} --namespaces other-*", fails=True)
+
+
+def test_a_pattern_grants_nothing_but_namespaces(cluster, ci):
+    ci.add()
+    ci.create(ci.first)
+    with pytest.raises(ForbiddenError, match="cannot create"):
+        ci.call("create", api.CONFIGMAPS, {"metadata": {"name": "settings"}}, "default")
+    with pytest.raises(ForbiddenError, match="cannot get"):
+        ci.call("get", api.SECRETS, ci.first, "default")
+    with pytest.raises(ForbiddenError, match="cannot update"):
+        ci.call("update", api.NAMESPACES, {"metadata": {"name": ci.first}}, subresource="finalize")
+
+    def verbs(user, namespace):
+        rules = PatternAuthorizer().rules(UserInfo(user), namespace, Snapshot(cluster)).resource
+        return {verb for rule in rules for verb in rule["verbs"]}
+
+    assert verbs(ci.name, ci.first) == {"create", "get", "patch", "update", "delete"}
+    assert verbs(ci.name, ci.second) == {"create", "patch"}
+    assert verbs(ci.name, "default") == {"create"}
+    assert verbs("ann", ci.second) == set()
+
+
+def test_a_rejected_apply_of_a_new_namespace_keeps_its_reason(ci):
+    ci.add()
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": ci.first}}
+    namespace["metadata"]["labels"] = {ENFORCE: "privileged"}
+    with pytest.raises(ForbiddenError, match="must be restricted or baseline"):
+        ci.call("apply", api.NAMESPACES, namespace, field_manager="test")
+
+
+def test_an_administrators_later_end_does_not_block_the_user(cluster, ci):
+    ci.add("--namespace-ttl 1d")
+    ci.create(ci.first)
+    cluster.patch("namespaces", ci.first, {"metadata": {"annotations": {TTL: "30d"}}})
+    assert ci.patch(ci.first, annotations={"kubernetes.io/description": "a"})["metadata"]["annotations"][TTL] == "30d"
+
+
+def test_a_missing_guard_neither_blocks_deletions_nor_resets_the_usage(cluster, ci):
+    ci.add()
+    ci.create(ci.first)
+    for name in ("first", "second"):
+        ci.call("create", api.PODS, pod(name), ci.first)
+    cluster.delete("limitranges", QUOTA, ci.first)
+    ci.call("delete", api.PODS, "first", ci.first)
+    sync(cluster)
+    assert cluster.get("resourcequotas", QUOTA, ci.first)["status"]["used"]["pods"] == "2"

@@ -185,4 +185,5 @@ def _is_complete(kind: KindDefinition, live: Obj, config: Obj) -> bool:
         kind.strategy.prepare_for_create(decoded.obj)
         kind.strategy.default(decoded.obj)
         errors = kind.strategy.validate(decoded.obj)
-    return all(error.reason != "FieldValueRequired" for error in errors)
+    # A spec that needs one of several fields, as that of an Ingress does, is reported as a whole.
+    return all(error.reason != "FieldValueRequired" and error.field != "spec" for error in errors)

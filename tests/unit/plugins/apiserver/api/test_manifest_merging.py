@@ -44,7 +44,7 @@ def service(spec=""):
 def path_of(obj):
     root = "apis" if "/" in obj["apiVersion"] else "api"
     plural = PLURALS.get(obj["kind"], obj["kind"].lower() + "s")
-    namespace = "" if obj["kind"] in ("Namespace", "StorageClass") else "/namespaces/default"
+    namespace = "" if obj["kind"] in ("Namespace", "Node", "StorageClass") else "/namespaces/default"
     return f"/{root}/{obj['apiVersion']}{namespace}/{plural}/a"
 
 
@@ -191,6 +191,11 @@ async def test_a_job_and_a_custom_resource_lose_what_kubectl_applied(api, kubect
 FULL = workload("replicas: 3", container="env: [{name: A, value: x}]", metadata="labels: {app: a, x: z}")
 SETTINGS = manifest("ConfigMap", "data: {a: x, b: x}", "labels: {app: a, x: z}")
 PATCHES = [
+    (
+        manifest("Ingress", "spec: {ingressClassName: x, rules: [{host: example.org}]}"),
+        manifest("Ingress", "spec: {ingressClassName: x}", "annotations: {mine: x}"),
+    ),
+    (manifest("Node", "", "labels: {app: a, x: z}"), manifest("Node", "", "labels: {app: a}")),
     (FULL, manifest("Deployment", "", "labels: {app: a, mine: x}")),
     (FULL, manifest("Deployment", "spec: {replicas: 3, template: {spec: {containers: [{name: main, tty: true}]}}}")),
     (SETTINGS, manifest("ConfigMap", "", "labels: {app: a, mine: x}")),
@@ -348,3 +353,28 @@ async def test_releasing_an_object_leaves_what_kubectl_applied(api, kubectl):
     assert (await send(api, anchor, query="applySet=s&prune=true")).status == 200
     assert await keys(api, SETTINGS) == {"a": "x", "b": "x"}
     assert await keys(api, patch) == {"a": "x"}
+
+
+async def test_the_default_service_account_is_only_patched(api):
+    path = "/api/v1/namespaces/default/serviceaccounts/default"
+    theirs = manifest("ServiceAccount", "imagePullSecrets: [{name: x}], automountServiceAccountToken: false")
+    await api.ok("PATCH", f"{path}?fieldManager=kubectl", theirs | {"metadata": {"name": "default"}}, headers=SSA)
+    patch = manifest("ServiceAccount", "automountServiceAccountToken: false") | {"metadata": {"name": "default"}}
+    assert (await result_of(api, patch))["action"] == "unchanged"
+    assert (await api.get(path))["imagePullSecrets"] == [{"name": "x"}]
+
+
+@pytest.mark.parametrize("record", ["{", "[]", '{"apiVersion": "v1", "metadata": 1, "data": {"a": "x", "b": []}}'])
+async def test_a_damaged_record_removes_nothing(api, record):
+    await client_side(api, SETTINGS)
+    damage = json.dumps({"metadata": {"annotations": {LAST_APPLIED: record}}})
+    await edit(api, SETTINGS, damage, "kubectl-client-side-apply")
+    await files(api, manifest("ConfigMap", "data: {a: x}"))
+    assert await keys(api, SETTINGS) == {"a": "x", "b": "x"}
+
+
+async def test_a_key_of_kubectl_create_leaves_after_kubectl_apply(api):
+    await client_side(api, manifest("ConfigMap", "data: {a: x, b: x, c: x}"), "kubectl-create")
+    await edit(api, SETTINGS, "metadata: {labels: {x: z}}", "kubectl-client-side-apply")
+    await files(api, manifest("ConfigMap", "data: {a: x, c: z}"))
+    assert await keys(api, SETTINGS) == {"a": "x", "c": "z"}

@@ -3,8 +3,20 @@
 import json
 from typing import Any
 
+from windlass import Attributes
 from windlass.plugin.apiserver import ServerContext
 from windlass_users.patterns.records import matches, pattern_user
+
+REGISTRY = "/v2/"
+
+
+def _namespace_of(attributes: Attributes) -> str:
+    """Return the namespace that a request needs to exist, or ''."""
+    if attributes.path.startswith(REGISTRY):
+        return attributes.path.removeprefix(REGISTRY).partition("/")[0]
+    if (attributes.group, attributes.resource) != ("", "namespaces"):
+        return attributes.namespace
+    return "" if attributes.verb in ("create", "patch") else attributes.name
 
 
 class AbsentNamespaces:
@@ -18,11 +30,7 @@ class AbsentNamespaces:
         if resp.status_code != 403:
             return
         attributes = req.context.attributes
-        name = attributes.namespace
-        if (attributes.group, attributes.resource) == ("", "namespaces"):
-            if attributes.verb in ("create", "patch"):  # admission has rejected it
-                return
-            name = attributes.name
+        name = _namespace_of(attributes)
         user = pattern_user(self._reader, attributes.user.name)
         if user is None or not matches(user, name) or self._reader.get("namespaces", "", name) is not None:
             return

@@ -349,6 +349,8 @@ def test_only_names_of_the_pattern_are_created_or_reported_as_absent(cluster, ci
         ci.call("get", api.NAMESPACES, ci.first)
     with pytest.raises(NotFoundError):
         ci.call("raw", "GET", f"/api/v1/namespaces/{ci.first}/secrets", params={"watch": "true"})
+    with pytest.raises(NotFoundError, match=f'namespaces "{ci.first}" not found'):
+        ci.call("raw", "GET", f"/v2/{ci.first}/web/manifests/1")
     with pytest.raises(ForbiddenError):
         ci.call("list", api.SECRETS, "absent")
 

@@ -72,6 +72,7 @@ def test_concepts(shell):
 
 def test_images(shell):
     shell.follow_example("manifests/images.md")
+    shell.follow("manifests/images.md", "Promoting an image")
 
 
 def test_manifests(shell):

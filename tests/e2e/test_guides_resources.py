@@ -150,6 +150,7 @@ def test_security(shell):
 def test_access_control(shell):
     shell.replacements |= failing("windlass get secrets -n kube-system --kubeconfig ann.kubeconfig")
     shell.follow_example("operate/access_control.md")
+    shell.follow("operate/access_control.md", "Let a CI job create namespaces")
     shell.follow("operate/access_control.md", "Replace a lost or expired kubeconfig")
     shell.follow("operate/access_control.md", "Remove a user")
 

@@ -192,6 +192,14 @@ FULL = workload("replicas: 3", container="env: [{name: A, value: x}]", metadata=
 SETTINGS = manifest("ConfigMap", "data: {a: x, b: x}", "labels: {app: a, x: z}")
 PATCHES = [
     (
+        manifest("PodDisruptionBudget", BUDGET % "minAvailable: 1", "labels: {app: a}"),
+        manifest("PodDisruptionBudget", "", "labels: {app: a, mine: x}"),
+    ),
+    (
+        manifest("Secret", "type: Opaque, data: {a: eA==}", "labels: {app: a}"),
+        manifest("Secret", "type: Opaque, data: {mine: eA==}", "labels: {app: a}"),
+    ),
+    (
         manifest("Ingress", "spec: {ingressClassName: x, rules: [{host: example.org}]}"),
         manifest("Ingress", "spec: {ingressClassName: x}", "annotations: {mine: x}"),
     ),
@@ -270,6 +278,7 @@ async def test_an_upgrade_removes_the_record_of_an_old_password(api):
     await client_side(api, manifest("Secret", "stringData: {password: old}"))
     secret = manifest("Secret", "stringData: {password: new}")
     await previous_release(api, secret)
+    await edit(api, secret, "metadata: {labels: {x: z}}", "controller")
     await files(api, secret)
     assert "annotations" not in (await api.get(path_of(secret)))["metadata"]
 
@@ -378,3 +387,25 @@ async def test_a_key_of_kubectl_create_leaves_after_kubectl_apply(api):
     await edit(api, SETTINGS, "metadata: {labels: {x: z}}", "kubectl-client-side-apply")
     await files(api, manifest("ConfigMap", "data: {a: x, c: z}"))
     assert await keys(api, SETTINGS) == {"a": "x", "c": "z"}
+
+
+async def test_a_key_that_was_edited_after_kubectl_apply_stays(api):
+    await client_side(api, SETTINGS)
+    await edit(api, SETTINGS, "data: {b: edited}")
+    await files(api, manifest("ConfigMap", "data: {a: x}"))
+    assert await keys(api, SETTINGS) == {"a": "x", "b": "edited"}
+
+
+async def test_a_key_that_another_applier_shares_stays(api):
+    await server_side(api, manifest("Secret", "data: {a: eA==}"), "operator")
+    await files(api, manifest("Secret", "stringData: {a: x, b: x}"))
+    await files(api, manifest("Secret"))
+    assert await keys(api, manifest("Secret")) == {"a": "x"}
+
+
+async def test_replacing_a_handler_of_kubectl_create_is_a_conflict(api):
+    old, new = PAIRS["handler"]
+    await api.ok("POST", f"{path_of(old).removesuffix('/a')}?fieldManager=kubectl-create", old)
+    assert "readinessProbe.httpGet" in (await result_of(api, new))["hint"]
+    await files(api, new, "force=true")
+    await check_equals_fresh(api, new)

@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from windlass import Attributes
+from windlass import Attributes, Obj
 from windlass.plugin.apiserver import ServerContext
 from windlass_users.patterns.records import matches, pattern_user
 
@@ -36,7 +36,7 @@ class AbsentNamespaces:
             return
         if attributes.verb == "list":
             resp.status = 200
-            body = {"kind": "List", "metadata": {}, "items": []}
+            body: Obj = {"kind": "List", "metadata": {}, "items": []}
         else:
             resp.status = 404
             body = {"kind": "Status", "metadata": {}, "status": "Failure", "code": 404, "reason": "NotFound"}

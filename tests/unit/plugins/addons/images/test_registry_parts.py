@@ -39,6 +39,15 @@ async def test_no_image_counts_as_unused_while_workloads_are_hidden():
         await find_references(client, "shop")
 
 
+async def test_no_image_counts_as_unused_while_releases_are_hidden():
+    error = NotFoundError("the kind is not served")
+    client = AsyncMock(**{"list.side_effect": error, "raw.return_value": SimpleNamespace(body=b"")})
+    assert await find_references(client, "shop") == set()
+    error.has_cause = lambda cause: cause == HIDDEN_OBJECTS
+    with pytest.raises(NotFoundError):
+        await find_references(client, "shop")
+
+
 async def test_a_blob_is_fetched_once_and_then_no_peer_is_contacted(tmp_path, monkeypatch):
     async def chunks():
         yield b"layer"

@@ -25,7 +25,10 @@ DEFAULT_ORDER = [
     *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy",
     "WindlassImageArchitectures", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
-LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
+LAST = [
+    "QueueAdmission", "WindlassMembers", "RunOutput", "WindlassPatternNamespaces", "WindlassPatternGuards",
+    "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook",
+]  # fmt: skip
 
 
 @pytest.mark.parametrize(

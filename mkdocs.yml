@@ -26,6 +26,7 @@ nav:
   - Manifests:
       - manifests/index.md
       - manifests/submitting.md
+      - manifests/releases.md
       - manifests/images.md
       - manifests/storage.md
       - manifests/networks.md
@@ -89,6 +90,7 @@ nav:
       - reference/cli.md
       - reference/configuration.md
       - reference/metrics.md
+      - reference/releases.md
       - reference/compose_keys.md
       - reference/extensions.md
       - reference/machine_providers.md
@@ -131,4 +133,5 @@ nav:
           - decisions/0030-light-transport.md
           - decisions/0031-kept-layers.md
           - decisions/0032-host-firewall.md
+          - decisions/0033-releases.md
       - reference/limits.md

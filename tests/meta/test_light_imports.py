@@ -16,7 +16,7 @@ CASES = {
         "docker requests pyroute2 aiohttp numpy kazoo cryptography rich re2 wsproto windlass_kinds.cel",
     ),
     "in-process client": (
-        "from windlass.client import Client, InProcessTransport; import windlass_api.manifests.handler",
+        "from windlass.client import Client, InProcessTransport; import windlass_api.releases.handler",
         "aiohttp yarl",
     ),
     "supervisor": ("import windlass_cluster.processes.supervisor", f"{HEAVY} asyncio ssl logging click"),

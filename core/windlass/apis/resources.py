@@ -80,3 +80,4 @@ STORAGECLASSES = Resource("storage.k8s.io", "v1", "storageclasses", namespaced=F
 VOLUMEATTACHMENTS = Resource("storage.k8s.io", "v1", "volumeattachments", namespaced=False)
 VOLUMEATTRIBUTESCLASSES = Resource("storage.k8s.io", "v1", "volumeattributesclasses", namespaced=False)
 PLUGINREPORTS = Resource("windlass.dev", "v1", "pluginreports", namespaced=False)
+RELEASES = Resource("windlass.dev", "v1", "releases")

@@ -18,7 +18,16 @@ from windlass.errors import WindlassError
 if TYPE_CHECKING:
     from windlass.client.manifests import ObjectResult
 
-ACTION_STYLES = {"created": "green", "configured": "yellow", "deleted": "red", "pruned": "red", "kept": "cyan"}
+ACTION_STYLES = {
+    "created": "green",
+    "ran": "green",
+    "replaced": "yellow",
+    "undone": "red",
+    "configured": "yellow",
+    "deleted": "red",
+    "pruned": "red",
+    "kept": "cyan",
+}
 MAX_REPEATED_WARNINGS = 3
 """A dry run in a new namespace has the same warning for every object."""
 
@@ -35,7 +44,7 @@ def show_results(results: Sequence[ObjectResult], *, dry_run: bool = False) -> N
         for warning in result.warnings:
             if warning not in frequent:
                 report(": ".join(filter(None, ("warning", result.location, result.label, warning))), err=True)
-        if result.error is None:
+        if result.error is None and (result.action != "skipped" or result.hint):
             action = (result.action, ACTION_STYLES.get(result.action, "dim"))
             reason = f": {result.hint}" if result.hint else ""
             echo_styled(f"{result.label} ", action, dry_run_note(dry_run=dry_run), reason)

@@ -74,6 +74,7 @@ class Submission:
     namespace: str = ""
     needs_apply_set: str = ""
     """The option or format that relies on `apply_set`, for an error message, or ''."""
+    rolls_back_on_failure: bool = False
 
 
 def submission_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -139,9 +140,8 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         return Submission({}, whole_set, conversion.namespace, needs)
     if (prune or apply_set.take_over) and not name:
         raise click.UsageError("a pipe cannot be recognized the next time; name its objects with --applyset NAME")
-    return Submission(
-        files, replace(apply_set, selector=conversion.prune_selector) if name else None, conversion.namespace, needs
-    )
+    selected = replace(apply_set, selector=conversion.prune_selector) if name else None
+    return Submission(files, selected, conversion.namespace, needs, conversion.rolls_back_on_failure)
 
 
 def _reason_for_apply_set(given: Mapping[str, Any], conversion: Conversion) -> str:

@@ -65,6 +65,8 @@ class Conversion:
     that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` is `KEY in (...)` for its
     workloads. If `movable` is `true`, `directory` counts only in a request that deletes data.
     """
+    rolls_back_on_failure: bool = False
+    """Whether the files ask for what `apply --rollback-on-failure` does."""
 
 
 class ManifestFormat(Protocol):

@@ -62,6 +62,13 @@ class Upgraded:
     status: int = 101
 
 
+@dataclass(slots=True)
+class Pending:
+    """A response that takes longer than the request timeout. `finish` must limit its own time."""
+
+    finish: Callable[[], Awaitable[ApiResponse]]
+
+
 Response = ApiResponse | Stream | Upgraded
 
 

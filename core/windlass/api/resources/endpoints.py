@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 
 from windlass.api.http.request import ApiRequest
-from windlass.api.http.response import Response
+from windlass.api.http.response import Pending, Response
 from windlass.apimachinery.scheme import KindDefinition, Scheme
 from windlass.apimachinery.subresources import GENERIC, Description
 from windlass.plugin.apiserver import Subresource, VirtualResource
@@ -12,8 +12,8 @@ from windlass.registry.registry import Registry
 
 ResourceKey = tuple[str, str, str]
 """Group, version and plural."""
-Handle = Callable[[ApiRequest, Registry], Awaitable[Response]]
-VirtualHandle = Callable[[ApiRequest], Awaitable[Response]]
+Handle = Callable[[ApiRequest, Registry], Awaitable[Response | Pending]]
+VirtualHandle = Callable[[ApiRequest], Awaitable[Response | Pending]]
 
 
 @dataclass(frozen=True)

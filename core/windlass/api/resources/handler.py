@@ -24,7 +24,7 @@ from windlass.api.http.negotiation import media_type_of, negotiate
 from windlass.api.http.paths import PAGE_NOT_FOUND, ParsedPath
 from windlass.api.http.rendering import Renderer, indented
 from windlass.api.http.request import ApiRequest
-from windlass.api.http.response import JSON, ApiResponse, Response, Upgraded, json_response, warning_headers
+from windlass.api.http.response import JSON, ApiResponse, Pending, Response, Upgraded, json_response, warning_headers
 from windlass.api.http.streams import respond
 from windlass.api.resources.endpoints import Endpoints, Handle, Virtual
 from windlass.api.resources.unserved import not_served
@@ -107,6 +107,8 @@ class ResourceHandler:
             response = await self._timeout.run(self._handle(req))
         else:
             response = await self._handle(req)
+        if isinstance(response, Pending):
+            response = await response.finish()
         if req.query_string and _is_pretty(req) and req.parsed_path.subresource != "proxy":
             _indent(response)
         respond(req, resp, response)
@@ -114,7 +116,7 @@ class ResourceHandler:
     def _authorize_create(self, request: ApiRequest) -> None:
         self._authorize(request.context.attributes._replace(verb="create"))
 
-    def _handle(self, request: ApiRequest) -> Awaitable[Response]:
+    def _handle(self, request: ApiRequest) -> Awaitable[Response | Pending]:
         path = request.parsed_path
         key = (path.group, path.version, path.plural)
         if key in self._virtual:
@@ -122,7 +124,7 @@ class ResourceHandler:
         registry = self._fixed.get(key)
         return self._handle_custom(request) if registry is None else self._dispatch(request, registry)
 
-    def _handle_virtual(self, request: ApiRequest, resource: Virtual) -> Awaitable[Response]:
+    def _handle_virtual(self, request: ApiRequest, resource: Virtual) -> Awaitable[Response | Pending]:
         methods = _virtual_methods(request.parsed_path, resource)
         if not methods:
             raise NotFoundError(PAGE_NOT_FOUND)
@@ -134,14 +136,14 @@ class ResourceHandler:
         # Unlike a read from the cache, a virtual resource's has no timeout of its own.
         return handle(request) if request.needs_timeout else self._timeout.run(handle(request))
 
-    async def _handle_custom(self, request: ApiRequest) -> Response:
+    async def _handle_custom(self, request: ApiRequest) -> Response | Pending:
         path = request.parsed_path
         registry = await self._registries.find_custom(path.group, path.version, path.plural)
         if registry is None:
             raise await not_served(self._registries.backend, path)
         return await self._dispatch(request, registry)
 
-    def _dispatch(self, request: ApiRequest, registry: Registry) -> Awaitable[Response]:
+    def _dispatch(self, request: ApiRequest, registry: Registry) -> Awaitable[Response | Pending]:
         path = request.parsed_path
         check_scope(path, registry.kind)
         verb = request.context.verb
@@ -304,9 +306,9 @@ def _virtual_methods(path: ParsedPath, resource: Virtual) -> dict[str, str]:
     return {verb: method for verb, method in methods.items() if verb in (resource.kind.verbs or ())}
 
 
-async def _warned(handling: Awaitable[Response], warning: str) -> Response:
+async def _warned(handling: Awaitable[Response | Pending], warning: str) -> Response | Pending:
     response = await handling
-    if not isinstance(response, Upgraded):
+    if not isinstance(response, Upgraded | Pending):
         response.headers = [*warning_headers([warning]), *response.headers]
     return response
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from windlass.apimachinery.types import Obj
+from windlass.cli.commit import commit_of
 from windlass.cli.connection import Connection, Seconds, connect, kubeconfig_options
 from windlass.cli.kubectl.spelling import KubectlCommand, dry_run_value
 from windlass.cli.local.datadir import DataDir
@@ -21,10 +22,10 @@ from windlass.cli.terminal import report
 from windlass.cli.toolkit.sending import Sender
 from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import Client
-from windlass.client.manifests import ObjectResult
+from windlass.client.manifests import ObjectResult, ReleaseOptions
 from windlass.errors import ConfigError
 
-APPLIED = ("created", "configured", "unchanged")
+APPLIED = ("created", "configured", "replaced", "ran", "unchanged")
 
 
 @click.command(cls=KubectlCommand)
@@ -37,6 +38,7 @@ APPLIED = ("created", "configured", "unchanged")
 @submission_options
 @click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait.")
 @click.option("--wait", is_flag=True, help="Wait until workloads are available and Jobs are complete.")
+@click.option("--rollback-on-failure", is_flag=True, help="Wait, and undo all changes if the release fails.")
 @click.option("--force-conflicts", is_flag=True, help="Take over fields that another field manager owns.")
 @click.option("--field-manager", default="", help="Owner of the applied fields.  [default: windlass-apply]")
 @click.option(
@@ -58,6 +60,7 @@ def apply(  # noqa: PLR0913 - one per option
     prune: bool,
     timeout: float,
     wait: bool,
+    rollback_on_failure: bool,
     force_conflicts: bool,
     field_manager: str,
     output: str | None,
@@ -67,7 +70,8 @@ def apply(  # noqa: PLR0913 - one per option
 ) -> None:
     """Create or update the objects in manifest files or a Compose file.
 
-    Exits with 1 if an object is rejected or, with --wait, if a rollout fails or times out.
+    If one object is rejected, nothing changes. Exits with 1 then, if a hook fails or, with --wait, if a rollout fails
+    or times out.
     """
     read = partial(read_submission, paths, recursive=recursive, namespace=namespace, prune=prune)
     if print_only:
@@ -75,19 +79,26 @@ def apply(  # noqa: PLR0913 - one per option
         return
     connection = connect(data_dir, kubeconfig, context)
     results: list[ObjectResult] = []
+    show = partial(report, err=bool(output))
 
     async def submit(client: Client, submission: Submission) -> list[ObjectResult]:
         sender = Sender(submission, namespace, connection.kubeconfig.namespace, dry_run=dry_run)
         if dry_run_value() == "client" and not prune:  # only the server knows what it would prune
             return await sender.preview(client)
+        release = ReleaseOptions(
+            rolls_back_on_failure=rollback_on_failure or submission.rolls_back_on_failure,
+            records_readiness=wait,
+            timeout_seconds=timeout,
+            commit=commit_of(paths[0]),
+            report=show,
+        )
         return await sender.apply(
-            client, force=force_conflicts, field_manager=field_manager, include_object=output == "yaml"
+            client, force=force_conflicts, field_manager=field_manager, include_object=output == "yaml", release=release
         )
 
     async def wait_for_results(client: Client) -> None:
         from windlass.client.rollout import wait_until_ready  # noqa: PLC0415 - only --wait needs it
 
-        show = partial(report, err=bool(output))
         warn = partial(report, err=True)
         await wait_until_ready(client, results, timeout_seconds=timeout, report=show, clock=BlockingClock(), warn=warn)
 

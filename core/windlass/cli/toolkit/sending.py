@@ -6,7 +6,7 @@ from windlass.cli.manifest_files import parse_files
 from windlass.cli.toolkit.scope import Scope
 from windlass.cli.toolkit.targets import Target
 from windlass.client.client import Client
-from windlass.client.manifests import ManifestError, ObjectResult, apply_manifests, delete_manifests
+from windlass.client.manifests import ManifestError, ObjectResult, ReleaseOptions, apply_manifests, delete_manifests
 from windlass.errors import ApiError, BadRequestError, ForbiddenError, NotFoundError
 
 if TYPE_CHECKING:
@@ -25,7 +25,13 @@ class Sender:
         self._dry_run = dry_run
 
     async def apply(
-        self, client: Client, *, force: bool, field_manager: str, include_object: bool
+        self,
+        client: Client,
+        *,
+        force: bool,
+        field_manager: str,
+        include_object: bool,
+        release: ReleaseOptions | None = None,
     ) -> list[ObjectResult]:
         """Apply the objects."""
         try:
@@ -39,9 +45,11 @@ class Sender:
                 field_manager=field_manager,
                 include_object=include_object,
                 apply_set=self._submission.apply_set,
+                release=release,
             )
         except (NotFoundError, ForbiddenError) as error:
-            manifests = await self._without_endpoint(client, error)
+            needs = "--rollback-on-failure" if release and release.rolls_back_on_failure else ""
+            manifests = await self._without_endpoint(client, error, needs)
         return await self._each(client).apply(
             manifests, dry_run=self._dry_run, force=force, field_manager=field_manager
         )
@@ -71,12 +79,12 @@ class Sender:
 
         return EachObject(client, self._namespace, self._default_namespace)
 
-    async def _without_endpoint(self, client: Client, error: ApiError) -> list[Manifest]:
+    async def _without_endpoint(self, client: Client, error: ApiError, needs: str = "") -> list[Manifest]:
         """Return the objects. Raises the error if the server does have the endpoint, or is not Windlass."""
         served = await self._each(client).served("windlass.dev/v1")
         if not served or "Manifests" in served:
             raise error
-        if feature := self._submission.needs_apply_set:
+        if feature := needs or self._submission.needs_apply_set:
             raise ManifestError(
                 f"nothing was changed: {feature} needs the plugin windlass-api-manifests, which the server has not "
                 "loaded; it comes with the full Windlass, and [plugins] in the server's configuration must allow it"

@@ -28,7 +28,7 @@ def _discard(_line: str) -> None:
     """Report nothing."""
 
 
-async def wait_until_ready(
+async def wait_until_ready(  # noqa: PLR0913 - each by keyword
     client: Client,
     results: Sequence[ObjectResult],
     *,
@@ -36,17 +36,18 @@ async def wait_until_ready(
     report: Report = _discard,
     clock: Clock | None = None,
     warn: Report = _discard,
+    shows_addresses: bool = True,
 ) -> None:
     """Return when workloads are available, Jobs complete and CRDs established.
 
-    `report` receives each change, each cause of a failure, and finally the addresses of the Services and Ingresses.
+    `report` receives each change, each cause of a failure, and with `shows_addresses` where the application responds.
     `warn` receives a line for each workload that still runs, and has the annotation `windlass.dev/wait-warning`.
     Raises RolloutError as soon as one rollout has failed, or at the timeout.
     """
     clock = clock or SystemClock()
     deadline = clock.monotonic() + timeout_seconds
     diagnoser = Diagnoser(client, report)
-    results = [result for result in results if result.action not in ("pruned", "kept", "absent")]
+    results = [result for result in results if result.action not in ("pruned", "kept", "absent", "ran", "skipped")]
     rollouts = [
         Rollout(result) for result in results if result.error is None and (result.resource.group, result.kind) in KINDS
     ]
@@ -56,7 +57,7 @@ async def wait_until_ready(
         for rollout in rollouts:
             if rollout.warning:
                 warn(f"warning: {rollout.warning}")
-        if report is not _discard:
+        if shows_addresses and report is not _discard:
             await report_addresses(client, results, diagnoser, report, clock, deadline)
     finally:
         if diagnoser.is_simulated:

@@ -35,6 +35,8 @@ APPLICATION = "windlass.dev/applyset-application"
 ORIGIN = "windlass.dev/applyset-origin"
 """Where the object's files came from, among sets of the same name."""
 RECORDS = (PART_OF, MARK, CREATED, APPLICATION, ORIGIN)
+SETTINGS_REVISION = "windlass.dev/settings-revision"
+"""An annotation of pod templates. See `settings`."""
 RECORD_MANAGER = "windlass-applyset"
 ID = "applyset.kubernetes.io/id"
 TOOLING = "applyset.kubernetes.io/tooling"

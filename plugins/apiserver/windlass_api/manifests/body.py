@@ -16,7 +16,7 @@ from windlass.plugin.converting import Formats, is_manifest
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 from windlass_api.manifests.encrypted import reject_encrypted
 
-MAX_OBJECTS = 2000
+MAX_OBJECTS = 10_000
 MAX_NODES = 600_000
 CURL_HINT = "; with curl, use --data-binary @FILE, because -d removes line breaks"
 log = get_logger(__name__)

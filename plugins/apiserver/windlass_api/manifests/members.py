@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from windlass.apimachinery.resource import Resource
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import PODS, REPLICASETS
 from windlass.client.messages import path_of
 from windlass.errors import ApiError, ForbiddenError, NotFoundError
@@ -22,6 +22,9 @@ DATA_KINDS = {
     "VolumeSnapshotContent.snapshot.storage.k8s.io": "the data in it",
 }
 """What is deleted along with an object of each kind."""
+POD_INPUTS = ("ConfigMap", "Secret", "ServiceAccount")
+PODS_NEED_IT = "pods"
+HISTORY_NEEDS_IT = "history"
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +34,18 @@ class Member:
     identity: Identity
     resource: Resource
     obj: Obj
+
+    @property
+    def path(self) -> str:
+        """The object's URL path."""
+        return path_of(self.resource, self.identity.namespace, self.identity.name)
+
+
+def inputs_of(pod_spec: ObjView) -> set[tuple[str, str]]:
+    """Return the kind and the name of each object of `POD_INPUTS` without which a pod cannot start."""
+    inputs = {("ConfigMap", name) for name in referenced_names(pod_spec, "configmaps")}
+    inputs |= {("Secret", name) for name in referenced_names(pod_spec, "secrets")}
+    return inputs | {("ServiceAccount", pod_spec.get("serviceAccountName", ""))}
 
 
 class MemberSearch:
@@ -50,8 +65,7 @@ class MemberSearch:
 
     async def find(self, selector: str) -> list[Member]:
         """Return the objects that match a label selector. Raises ApiError."""
-        if not self._resources:
-            await self._discover()
+        await self._discover()
         members = []
         for group_kind, (kind, resource) in self._resources.items():
             try:
@@ -68,8 +82,9 @@ class MemberSearch:
     async def owners_of_data(self, members: Collection[Member]) -> set[str]:
         """Return the UIDs of the members whose deletion the garbage collector would extend to data.
 
-        It follows the owner references upwards from each object of `DATA_KINDS`. Call `find` first.
+        It follows the owner references upwards from each object of `DATA_KINDS`.
         """
+        await self._discover()
         uids = {member.obj["metadata"]["uid"]: member.identity.namespace for member in members}
         namespaces = set(uids.values())
         pending: list[Obj] = []
@@ -95,7 +110,10 @@ class MemberSearch:
         return owners
 
     async def users_of(self, member: Member, *, except_of: Collection[str]) -> set[str]:
-        """Return which of Pod and ReplicaSet refer to a ConfigMap or Secret, except the dependents of some UIDs."""
+        """Return what needs a member of `POD_INPUTS`, except the dependents of some UIDs.
+
+        `PODS_NEED_IT` stands for pods and the ReplicaSets that create them, and `HISTORY_NEEDS_IT` for other ones.
+        """
         namespace = member.identity.namespace
         if namespace not in self._workloads:
             self._workloads[namespace] = await self._list_workloads(namespace)
@@ -109,8 +127,8 @@ class MemberSearch:
                 ignored.add(metadata["uid"])
                 continue
             pod = obj if kind == "Pod" else obj["spec"]["template"]
-            if member.identity.name in referenced_names(pod["spec"], member.resource.plural):
-                kinds.add(kind)
+            if (member.identity.kind, member.identity.name) in inputs_of(pod["spec"]):
+                kinds.add(PODS_NEED_IT if obj["spec"].get("replicas", 1) else HISTORY_NEEDS_IT)
         return kinds
 
     async def _list_workloads(self, namespace: str) -> list[tuple[str, Obj]]:
@@ -146,6 +164,8 @@ class MemberSearch:
         return [obj for page in pages for obj in page.get("items") or ()]
 
     async def _discover(self) -> None:
+        if self._resources:
+            return
         groups = (await self._subrequests.get("/apis"))["groups"]
         versions = [("", "v1"), *((group["name"], entry["version"]) for group in groups for entry in group["versions"])]
         known_groups = {group_kind.partition(".")[2] for group_kind in self._known_kinds}

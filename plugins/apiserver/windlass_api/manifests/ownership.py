@@ -60,6 +60,11 @@ class Ownership:
         self.needs_remaining = recognition.needs_remaining and not is_confirmed
         self._application, self.is_recognized = recognition.application(is_confirmed=is_confirmed)
 
+    @property
+    def application_id(self) -> str:
+        """Distinguishes the files from other applications in a set that the user has not named."""
+        return self._application.id
+
     def check(self) -> None:
         """Raise 409 if a project would overwrite another one's objects. Projects may share a namespace."""
         if not self.is_project or self.apply_set.take_over:
@@ -109,6 +114,8 @@ class Ownership:
             return {}
         foreign = {}
         for identity, obj in self._stored.items():
+            if not obj:
+                continue
             if self.membership(identity, obj, field_manager).warning == OF_OTHER_FILES:
                 foreign[identity] = "other files created it"
             elif PART_OF not in labels_of(obj) and all(entry["manager"] != field_manager for entry in applies_to(obj)):

@@ -1,7 +1,21 @@
-"""The built-in plugin `windlass-api-manifests`, which `windlass apply`, `diff` and `delete -f` need."""
+"""The built-in plugin `windlass-api-manifests`, which `windlass apply`, `diff`, `delete -f` and `rollback` need."""
 
-from windlass_kinds.registration import hook, part
+from windlass_kinds.registration import hook, kinds_hook, part
 
+register_kinds = kinds_hook("windlass_api.releases.kinds")
 register_api_resources = hook(
-    part("manifests", "windlass_api.manifests.handler:endpoints", "applies or deletes whole manifest files")
+    part(
+        "manifests",
+        "windlass_api.releases.handler:endpoints",
+        "applies or deletes whole manifest files",
+        requires=("kinds/Release", "kinds/ReleaseContent", "server_controllers/releases"),
+    )
+)
+register_server_controllers = hook(
+    part(
+        "releases",
+        "windlass_api.releases.runner:Runner",
+        "continues the releases whose server has stopped",
+        requires=("kinds/Release", "kinds/ReleaseContent"),
+    )
 )

@@ -1,21 +1,18 @@
 """Delete the objects that files created and no longer contain, and release those that they only configured."""
 
-import asyncio
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 import orjson
 
 from windlass.apimachinery.names import RETAINED
-from windlass.apimachinery.parsing.manifests import Manifest
-from windlass.apimachinery.parsing.yamlparse import Position
-from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CONFIGMAPS
-from windlass.client.client import APPLY_PATCH, JSON
+from windlass.client.client import APPLY_PATCH
 from windlass.client.messages import HttpRequest, path_of
-from windlass.errors import ApiError, ConflictError, ForbiddenError, NotFoundError, RequestTimeoutError
+from windlass.errors import ApiError, ConflictError, ForbiddenError, NotFoundError
 from windlass.objects import annotations_of, labels_of
+from windlass_api.manifests import removal
 from windlass_api.manifests.applyset import (
     KINDS,
     MARK,
@@ -29,32 +26,41 @@ from windlass_api.manifests.applyset import (
     mark_of,
 )
 from windlass_api.manifests.creation import was_created
-from windlass_api.manifests.members import DATA_KINDS, Member, MemberSearch
+from windlass_api.manifests.members import HISTORY_NEEDS_IT, POD_INPUTS, PODS_NEED_IT, Member, MemberSearch
+from windlass_api.manifests.options import Options
 from windlass_api.manifests.ownership import CONFIRMATION, Ownership
 from windlass_api.manifests.releasing import release
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
 
-HOLDS_DATA = "windlass.dev/holds-data"
+
+async def read_ownership(subrequests: Subrequests, options: Options, results: Sequence[Result]) -> Ownership | None:
+    """Return what the files own, or None if they have no set. `results` have the stored objects."""
+    if options.apply_set is None:
+        return None
+    stored = {result.identity: result.before or {} for result in results}
+    ownership = Ownership(options.apply_set, options.origin, stored)
+    if ownership.needs_remaining:
+        with suppress(ForbiddenError):  # the files then count as a new application, which prunes nothing
+            remaining = await Pruner(subrequests, ownership, dry_run=True).remaining_members()
+            ownership = Ownership(options.apply_set, options.origin, stored, remaining)
+    return ownership
 
 
 class Pruner:
     """Prunes one set for one request. A failure of the set as a whole is returned as the result of its parent."""
 
-    def __init__(self, subrequests: Subrequests, ownership: Ownership, *, dry_run: bool, include_object: bool) -> None:
+    def __init__(self, subrequests: Subrequests, ownership: Ownership, *, dry_run: bool) -> None:
         self._subrequests = subrequests
         self._ownership = ownership
         self._set = ownership.apply_set
         self._dry_run = dry_run
-        self._include_object = include_object
         self._parent_path = path_of(CONFIGMAPS, self._set.namespace, self._set.parent_name)
         self._parent: Obj = {}
 
     async def check(self) -> None:
         """Raise ApiError if the set cannot be used, or if it is another application's. Call it before any write."""
-        with suppress(NotFoundError):
-            self._parent = await self._subrequests.get(self._parent_path)
-        self._set.check_parent(self._parent)
+        await self._read_parent()
         if self._ownership.is_recognized:
             return
         ours, others = await self._removed(self._search(self._ownership.wanted), self._ownership.wanted)
@@ -69,14 +75,15 @@ class Pruner:
                 f"with --applyset NAME or a Compose file's `name`. To delete those objects, {CONFIRMATION}"
             )
 
-    async def prune(self, applied: Sequence[Result], deadline: float) -> list[Result]:
-        """Delete the members that are not among the applied objects. Without any, delete the whole application."""
+    async def prune(self, applied: Sequence[Result], needed: Collection[Identity] = ()) -> list[Result]:
+        """Delete the members that are not among the applied objects. Without any, delete the whole application.
+
+        `needed` is what the pods of the previous release read.
+        """
         results: list[Result] = []
         try:
-            async with asyncio.timeout_at(deadline):
-                others = await self._prune({result.identity for result in applied}, results)
-        except TimeoutError:
-            results.append(self._failure(RequestTimeoutError("the request ran out of time; send it again")))
+            await self._read_parent()
+            others = await self._prune({result.identity for result in applied}, needed, results)
         except ApiError as error:
             results.append(self._failure(error))
         else:
@@ -117,15 +124,23 @@ class Pruner:
         except NotFoundError, ForbiddenError:
             return
 
-    async def _prune(self, wanted: Collection[Identity], results: list[Result]) -> list[Identity]:
+    async def _read_parent(self) -> None:
+        with suppress(NotFoundError):
+            self._parent = await self._subrequests.get(self._parent_path)
+        self._set.check_parent(self._parent)
+
+    async def _prune(
+        self, wanted: Collection[Identity], needed: Collection[Identity], results: list[Result]
+    ) -> list[Identity]:
         """Add a result for each removed member, and return the members of other applications."""
         search = self._search(wanted)
         removed, others = await self._removed(search, wanted)
         if wanted and not self._dry_run:
             await self._write_parent([*wanted, *(member.identity for member in removed)])
         owners_of_data = await search.owners_of_data(removed) if removed and not self._set.delete_data else set()
-        for member in sorted(removed, key=_rank):
-            result = _result_of(member.resource, member.identity)
+        pruned: set[str] = set()
+        for member in removal.in_deletion_order(removed):
+            result = Result.of_unlisted(member.resource, member.identity)
             result.uid = member.obj["metadata"]["uid"]
             if MARK in labels_of(member.obj) and not _was_created(member):
                 results.append(await self._release(result, member))
@@ -133,16 +148,18 @@ class Pruner:
             result.hint = self._why_kept(member, owners_of_data, wanted)
             if member.identity.group_kind == "Namespace" and not result.hint:
                 result.hint = await self._why_shared(search, member.identity.name, others)
-            if wanted and _is_versioned(member) and not result.hint:
-                pruned = {earlier.uid for earlier in results if earlier.action == "pruned"}
+            if wanted and member.identity.group_kind in POD_INPUTS and not result.hint:
                 users = await search.users_of(member, except_of=pruned)
-                if users == {"ReplicaSet"}:
+                if users == {HISTORY_NEEDS_IT} and _is_versioned(member):
                     continue  # part of a Deployment's history, which would be reported by every apply
-                result.hint = "pods still use it" if users else ""
+                result.hint = _why_needed(member, users, needed)
             if result.hint:
                 result.action = "kept"
             else:
-                await self._delete(result, member, "pruned" if wanted else "deleted")
+                action = "pruned" if wanted else "deleted"
+                await removal.delete(self._subrequests, member, result, action, dry_run=self._dry_run)
+            if result.action == "pruned":
+                pruned.add(result.uid)
             if member.identity.group_kind == "PersistentVolume" and not result.error:
                 result.hint = annotations_of(member.obj).get(RETAINED, result.hint)
             results.append(result)
@@ -191,12 +208,11 @@ class Pruner:
         else:
             result.action = "kept"
             result.hint += "; `windlass delete` deletes it"
-            result.applied = released if self._include_object else None
+            result.applied = released
         return result
 
     def _why_kept(self, member: Member, owners_of_data: Collection[str], wanted: Collection[Identity]) -> str:
         """Return why a member must not be deleted, or '' if it may be."""
-        identity = member.identity
         metadata = member.obj["metadata"]
         if MARK not in labels_of(member.obj):
             return "other files have applied it since; `windlass delete` deletes it"
@@ -208,28 +224,8 @@ class Pruner:
             return "these files have objects that would be deleted with it"
         if self._set.delete_data:
             return ""
-        lost = DATA_KINDS.get(identity.group_kind) or annotations_of(member.obj).get(HOLDS_DATA)
-        if lost:
-            return f"--delete-data deletes it and {lost}"
-        if metadata["uid"] in owners_of_data or _deletes_its_claims(member):
-            return "--delete-data deletes it and the volumes or other data that it owns"
-        return ""
-
-    async def _delete(self, result: Result, member: Member, action: str) -> None:
-        options = {
-            "propagationPolicy": "Background",
-            "preconditions": {"uid": result.uid},
-            "dryRun": ["All"] if self._dry_run else [],
-        }
-        path = path_of(member.resource, member.identity.namespace, member.identity.name)
-        try:
-            await self._subrequests.send(HttpRequest("DELETE", path, (), {"Content-Type": JSON}, orjson.dumps(options)))
-        except NotFoundError:
-            result.action = "absent"
-        except ApiError as error:
-            result.error = error
-        else:
-            result.action = action
+        lost = removal.data_lost_with(member, owners_of_data)
+        return lost and f"--delete-data deletes it and {lost}"
 
     async def _write_parent(self, members: Sequence[Identity]) -> None:
         params = [("fieldManager", RECORD_MANAGER), ("force", "true")]
@@ -239,7 +235,7 @@ class Pruner:
         )
 
     def _failure(self, error: ApiError) -> Result:
-        result = _result_of(CONFIGMAPS, Identity("", "ConfigMap", self._set.namespace, self._set.parent_name))
+        result = Result.of_unlisted(CONFIGMAPS, Identity("", "ConfigMap", self._set.namespace, self._set.parent_name))
         result.error = error
         if isinstance(error, ForbiddenError):
             result.hint = "pruning needs permission to list the kinds of the files, and to write this ConfigMap"
@@ -257,9 +253,10 @@ def _was_created(member: Member) -> bool:
     return not is_configured(member.identity, member.obj) and was_created(member.identity, member.obj)
 
 
-def _rank(member: Member) -> int:
-    """Delete an object before those that it needs."""
-    return {"ConfigMap": 1, "Secret": 1, "CustomResourceDefinition": 2, "Namespace": 3}.get(member.identity.kind, 0)
+def _why_needed(member: Member, users: Collection[str], needed: Collection[Identity]) -> str:
+    if PODS_NEED_IT in users:
+        return "pods still use it"
+    return "the previous release uses it" if member.identity in needed else ""
 
 
 def _is_versioned(member: Member) -> bool:
@@ -275,18 +272,3 @@ def _contains_any(member: Member, identities: Sequence[Identity]) -> bool:
         spec = member.obj["spec"]
         return any((identity.group, identity.kind) == (spec["group"], spec["names"]["kind"]) for identity in identities)
     return False
-
-
-def _deletes_its_claims(member: Member) -> bool:
-    """Check the policy as well as the claims' owners, since the caller may be unable to list claims."""
-    if member.identity.group_kind != "StatefulSet.apps":
-        return False
-    spec = member.obj["spec"]
-    policy = spec.get("persistentVolumeClaimRetentionPolicy") or {}
-    return bool(spec.get("volumeClaimTemplates")) and policy.get("whenDeleted") == "Delete"
-
-
-def _result_of(resource: Resource, identity: Identity) -> Result:
-    """Return the result of an object that is in no file."""
-    obj = {"apiVersion": resource.api_version, "kind": identity.kind, "metadata": {"name": identity.name}}
-    return Result(Manifest(obj, "", 0, Position(0)), resource, identity.namespace)

@@ -109,6 +109,7 @@ EDIT_IMAGES = (
     rule("create get", IMAGES, "pushedimages/content"),
     rule("delete deletecollection", IMAGES, "pushedimages"),
 )
+EDIT_RELEASES = (rule("create", "windlass.dev", "releases/rollback"), rule("delete", "windlass.dev", "releases"))
 ROLES: Mapping[str, Sequence[Obj]] = {
     "cluster-admin": (
         {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]},
@@ -157,6 +158,8 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
     "windlass:images:edit": (EDIT_IMAGES, ("edit",)),
     "windlass:backups:view": ((rule(READ, BACKUPS, "volumebackups volumemoves volumerestores"),), ("view",)),
     "windlass:backups:edit": ((rule(WRITE, BACKUPS, "volumebackups"),), ("edit",)),
+    "windlass:releases:view": ((rule(READ, "windlass.dev", "releases"),), ("view",)),
+    "windlass:releases:edit": (EDIT_RELEASES, ("edit",)),
     METRICS_READER: ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
 }
 """The roles that are aggregated into others: their rules, and the roles that aggregate them."""

@@ -23,6 +23,7 @@ GENERATED = ("uid", "creationTimestamp", "resourceVersion", "generation")
 APPLYSET_LABELS = ("applyset.kubernetes.io/part-of", "windlass.dev/applyset-")
 """They depend on where the files are, so two checkouts of the same files would always differ."""
 MASK = "***"
+NOTES = {"ran": "it runs as a hook", "replaced": "it is replaced, and runs again"}
 
 
 class _DiffCommand(ScopedCommand):
@@ -60,6 +61,8 @@ def diff(
     for result in results:
         if result.action == "kept":
             click.echo(f"{result.label} would be kept: {result.hint}", err=True)
+        elif result.action in ("configured", "ran", "replaced") and (note := NOTES.get(result.action, result.hint)):
+            click.echo(f"{result.label}: {note}")
     show_results([result for result in results if result.error is not None], dry_run=True)
     sys.exit(1 if differences else 0)
 

@@ -180,6 +180,7 @@ async def test_example_middleware_logs_every_write(api, make, caplog):
     assert [record.message for record in caplog.records if record.name == "writes"] == [
         f"admin create {CMS}: 201",
         f"eve delete {CMS}/one: 403",
+        f"admin patch {CMS}/two: 201",  # its dry run
         f"admin patch {CMS}/two: 201",
         "admin create /apis/windlass.dev/v1/manifests: 200",
     ]

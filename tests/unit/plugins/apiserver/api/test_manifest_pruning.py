@@ -69,7 +69,7 @@ async def test_the_parent_and_the_members_follow_the_specification(api):
 async def test_nothing_is_pruned_after_a_failure(api):
     await submit(api, ANCHOR, config_map("old"))
     answer = await send(api, ANCHOR, config_map("bad", value="1"), query=PRUNE)
-    assert "nothing was pruned" in answer.json["results"][1]["warnings"][0]
+    assert [result["action"] for result in answer.json["results"]] == ["unchanged", "failed"]
     assert (await send(api, "# empty", query=PRUNE)).status == 400
     assert await exists(api, "old")
 
@@ -137,7 +137,7 @@ async def test_an_immutable_secret_stays_while_a_revision_needs_it(api):
     removed = owned_by(await api.get("/apis/apps/v1/namespaces/default/deployments/removed"))
     pod_spec = json.loads(workload("ReplicaSet", "any", "running"))["spec"]["template"]["spec"]
     users = (
-        workload("ReplicaSet", "old", "history"),
+        workload("ReplicaSet", "old", "history", replicas=0),
         workload("ReplicaSet", "of-removed", "removed", removed),
         manifest("v1", "Pod", "running", spec=pod_spec),
     )

@@ -1,11 +1,13 @@
 """The manifests endpoint: whole files applied and deleted with the caller's own rights."""
 
+import asyncio
 import json
 
 import pytest
 
 from windlass.api.config import ApiConfig
 from windlass_api.manifests import body
+from windlass_api.manifests.applier import Applier
 
 URL = "/apis/windlass.dev/v1/manifests"
 CURL = {"content-type": "application/x-www-form-urlencoded"}
@@ -131,12 +133,13 @@ async def test_a_syntax_error_applies_nothing(api):
         ("name: web", "name: web/status", 400, 9),
     ],
 )
-async def test_a_failed_object_names_its_line_and_does_not_stop_the_others(api, old, new, code, line):
+async def test_a_failed_object_names_its_line_and_stops_the_others(api, old, new, code, line):
     answer = await send(api, config_map("before"), POD.replace(old, new), config_map("after"))
     failed = answer.json["results"][1]
     assert (answer.status, failed["action"], failed["document"], failed["line"]) == (code, "failed", 2, line)
     assert answer.json["message"] == f"1 of 3 objects failed; document 2, line {line}: {failed['error']['message']}"
-    assert set(await config_maps(api)) == {"before", "after"}
+    assert [action for _, action in actions(answer)] == ["skipped", "failed", "skipped"]
+    assert await config_maps(api) == {}
 
 
 async def test_the_caller_gains_no_rights(api):
@@ -144,8 +147,9 @@ async def test_the_caller_gains_no_rights(api):
     as_eve = ({"user": "eve", "groups": ()}, {"headers": {"impersonate-user": "eve"}})
     for number, who in enumerate(as_eve):
         answer = await send(api, config_map(f"map{number}"), POD, **who)
-        assert (answer.status, actions(answer)) == (403, [("ConfigMap", "created"), ("Pod", "failed")])
+        assert (answer.status, actions(answer)) == (403, [("ConfigMap", "skipped"), ("Pod", "failed")])
         assert 'User "eve" cannot patch resource "pods"' in answer.json["message"]
+        assert (await send(api, config_map(f"map{number}"), **who)).status == 200
         assert (await send(api, config_map(f"map{number}"), method="DELETE", **who)).status == 403
     assert (await send(api, config_map(), user="")).status == 401
     assert set(await config_maps(api)) == {"map0", "map1"}
@@ -165,7 +169,7 @@ async def test_namespace_parameters(api):
     cluster_scoped = NAMESPACE.replace("}", ", namespace: ignored}")
     documents = (cluster_scoped, config_map("bare"), config_map("own", "default"))
     strict = await send(api, *documents, query="namespace=shop")
-    assert [action for _, action in actions(strict)] == ["created", "created", "failed"]
+    assert [action for _, action in actions(strict)] == ["skipped", "skipped", "failed"]
     assert (await send(api, *documents, query="defaultNamespace=shop")).status == 200
     assert (set(await config_maps(api, "shop")), set(await config_maps(api))) == ({"bare"}, {"own"})
 
@@ -271,15 +275,24 @@ async def test_size_limits(api, monkeypatch):
     assert await config_maps(api) == {}
 
 
-@pytest.fixture
-def no_time(monkeypatch):
-    monkeypatch.setattr("windlass_api.manifests.handler.TIME_SHARE", 0)
-
-
-async def test_objects_past_the_deadline_are_reported(no_time, api):
+async def test_a_check_that_runs_out_of_time_changes_nothing(api, monkeypatch):
+    monkeypatch.setattr("windlass_api.releases.submission.CHECK_SECONDS", 0)
     answer = await send(api, config_map())
-    assert (answer.status, "not attempted" in answer.json["message"]) == (504, True)
+    assert (answer.status, "nothing was changed" in answer.json["message"]) == (504, True)
     assert await config_maps(api) == {}
+
+
+@pytest.mark.parametrize("config", [ApiConfig(request_timeout_seconds=0.5)])
+async def test_the_request_timeout_does_not_cut_an_apply(api, monkeypatch):
+    apply = Applier.apply
+
+    async def slowly(*arguments):
+        await asyncio.sleep(0.1)
+        await apply(*arguments)
+
+    monkeypatch.setattr(Applier, "apply", slowly)
+    assert (await send(api, *map(config_map, "abcd"))).status == 200
+    assert set(await config_maps(api)) == set("abcd")
 
 
 @pytest.mark.parametrize(

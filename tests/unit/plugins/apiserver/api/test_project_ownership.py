@@ -10,7 +10,6 @@ from tests.unit.plugins.apiserver.api.test_manifest_ownership import (
     apply_as_0_3_0,
     failing,
     intercept,  # noqa: F401 - a fixture
-    labels,
     old_map,
     rejection,
     warnings,
@@ -25,7 +24,6 @@ from tests.unit.plugins.apiserver.api.test_manifest_pruning import (
     submit,
 )
 from tests.unit.plugins.apiserver.api.test_manifests import NAMESPACE, config_map, send
-from windlass_api.manifests.applyset import RECORDS
 
 
 def project(name, query=APP, /, **origin):
@@ -69,12 +67,12 @@ async def test_a_project_does_not_overwrite_what_others_have_created(api):
     assert "it existed before" in await warnings(api, NAMESPACE, member("wiki", "found"), query=wiki)
 
 
-async def test_a_project_is_not_applied_while_its_objects_cannot_be_read(api, intercept):  # noqa: F811
+async def test_files_are_not_applied_while_their_objects_cannot_be_read(api, intercept):  # noqa: F811
     intercept(failing(lambda request: (request.method, request.path) == ("GET", f"{MAPS}/data")))
     assert (await send(api, member("wiki"), query=project("wiki"))).status == 503
     assert not await exists(api, "data")
-    await submit(api, member("wiki"), query=APP)
-    assert not set(RECORDS) & set(await labels(api, f"{MAPS}/data"))
+    assert (await send(api, member("wiki"), query=APP)).status == 503
+    assert not await exists(api, "data")
 
 
 async def test_projects_of_0_3_0_keep_their_objects(api):

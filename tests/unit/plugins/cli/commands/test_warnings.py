@@ -21,13 +21,6 @@ def apply(user, tmp_path):
     return run
 
 
-@pytest.mark.parametrize("options", ["", "--dry-run"])
-def test_apply_warns_about_a_helm_hook(apply, options):
-    metadata = {"name": "a", "annotations": {"helm.sh/hook": "pre-install,pre-delete"}}
-    warnings = apply("ConfigMap", options, metadata=metadata)
-    assert "this Helm hook (pre-install, pre-delete) is applied at once" in warnings
-
-
 def write_chart(path, **hooks):
     """Write a ConfigMap for each name, with the events of its hook if it has any."""
     documents = []
@@ -43,8 +36,8 @@ def test_apply_skips_the_hooks_that_helm_does_not_run_at_an_installation(user, t
     chart = write_chart(tmp_path / "chart.yaml", wipe="post-delete", app="", undo="Pre-Rollback, test")
     done = user("apply -f", chart)
     assert (done.code, done.out) == (0, "configmap/app created\n")
-    assert 'skipped ConfigMap "wipe": it is a Helm hook for post-delete' in done.err
-    assert 'skipped ConfigMap "undo": it is a Helm hook for pre-rollback, test' in done.err
+    assert 'skipped ConfigMap "wipe": it is a hook for post-delete' in done.err
+    assert 'skipped ConfigMap "undo": it is a hook for pre-rollback, test' in done.err
     assert user("get configmap wipe").code == 1
 
 

@@ -1,0 +1,32 @@
+"""Which application some files are. Pure."""
+
+import re
+from collections.abc import Sequence
+
+from windlass_api.manifests.application import significance_of
+from windlass_api.manifests.applyset import short_hash
+from windlass_api.manifests.options import Options
+from windlass_api.manifests.ownership import Ownership
+from windlass_api.manifests.results import Result
+from windlass_api.releases.history import Application
+
+CLUSTER_NAMESPACE = "kube-system"
+"""Has the releases of files without a namespaced object."""
+HASH_LENGTH = 5
+_HASH_OF_PATHS = re.compile(r"(^|-)[0-9a-f]{16}$")
+
+
+def application_of_files(options: Options, ownership: Ownership | None, results: Sequence[Result]) -> Application:
+    """Return the application. Its namespace is one of the objects', so that only its writers can add to its history."""
+    namespaces = {result.namespace for result in results if result.resource and result.resource.namespaced}
+    is_at_home = options.namespace in namespaces or not results
+    namespace = options.namespace if is_at_home else min(namespaces, default=CLUSTER_NAMESPACE)
+    if ownership is None:
+        main = max((result.identity for result in results), key=significance_of)
+        words = re.findall(r"[a-z0-9]+", main.name.lower()[:40])
+        return Application(namespace, "-".join([*words, short_hash(*main, length=HASH_LENGTH)]))
+    apply_set = ownership.apply_set
+    if apply_set.is_named or ownership.is_project or not results:
+        return Application(namespace, apply_set.name)
+    suffix = short_hash(apply_set.id, ownership.application_id, length=HASH_LENGTH)
+    return Application(namespace, f"{_HASH_OF_PATHS.sub('', apply_set.name)}-{suffix}".removeprefix("-"))

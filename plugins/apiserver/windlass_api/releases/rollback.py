@@ -1,0 +1,112 @@
+"""Derive from the history what a rollback applies, deletes and leaves alone."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from windlass.apimachinery.parsing.manifests import Manifest
+from windlass.apimachinery.types import Obj
+from windlass.errors import ConflictError, NotFoundError
+from windlass.objects import annotations_of
+from windlass_api.manifests import settings
+from windlass_api.manifests.applyset import Identity
+from windlass_api.manifests.members import DATA_KINDS
+from windlass_api.manifests.options import Options
+from windlass_api.manifests.removal import HOLDS_DATA
+from windlass_api.manifests.results import Result
+from windlass_api.releases.history import History
+from windlass_api.releases.kinds import WRITING, Phase
+from windlass_api.releases.plan import Created, Plan
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """The state to return to. `removals` are the objects that later releases have added."""
+
+    options: Options
+    manifests: Sequence[Manifest]
+    removals: Sequence[Created]
+
+
+async def read_target(history: History, records: Sequence[Obj], number: int, requested: Options) -> Target:
+    """Return the state after one of an application's releases. Raises 404, 409 and 410.
+
+    A release may have only some of the application's objects, as with `compose up SERVICE`. The others are taken from
+    the releases before it, if a later one has changed them.
+    """
+    record = next((record for record in records if record["spec"]["number"] == number), None)
+    if record is None:
+        raise NotFoundError(f"release {number} is no longer kept")
+    if record["status"]["phase"] in (*WRITING, Phase.UNDONE):
+        raise ConflictError(f"release {number} is {record['status']['phase']}, so the cluster never had its state")
+    target = await history.load(record)
+    wanted = {result.identity for result in target.results}
+    manifests = [result.manifest for result in target.results]
+    applied = [record for record in records if record["status"]["phase"] != Phase.UNDONE]
+    removals: dict[Identity, Created] = {}
+    changed: set[Identity] = set()
+    for later in (record for record in applied if record["spec"]["number"] > number):
+        plan = await history.load(later)
+        for index, change in plan.changes.items():
+            result = plan.results[index]
+            if result.identity in wanted or result.identity in removals or _runs_once(result) or not result.resource:
+                continue
+            if change.before == {} and result.identity not in changed:
+                since = later["metadata"]["creationTimestamp"]
+                removals[result.identity] = Created(result.resource, result.identity, since)
+            else:
+                changed.add(result.identity)
+    for earlier in (record for record in reversed(applied) if changed and record["spec"]["number"] < number):
+        found = [result for result in (await history.load(earlier)).results if result.identity in changed]
+        manifests += [result.manifest for result in found]
+        changed -= {result.identity for result in found}
+    return Target(_options(target.options, requested, record), manifests, list(removals.values()))
+
+
+def _options(released: Options, requested: Options, record: Obj) -> Options:
+    apply_set = released.apply_set and replace(released.apply_set, prune=False, delete_data=False, take_over=False)
+    return replace(
+        released,
+        apply_set=apply_set,
+        take_over=False,
+        force=requested.force or (released.force and bool(released.origin.record)),  # a project's own setting
+        dry_run=requested.dry_run,
+        include_object=False,  # the caller may be unable to read the Secrets
+        observes_readiness=requested.observes_readiness,
+        awaits_readiness=requested.awaits_readiness,
+        rolls_back_on_failure=requested.rolls_back_on_failure,
+        timeout_seconds=requested.timeout_seconds,
+        commit=record["spec"].get("commit", ""),
+    )
+
+
+def set_aside(plan: Plan, *, restores_secrets: bool) -> list[Result]:
+    """Skip the hooks and the Jobs. Take out and return what stays as it is now: data, and Secrets that have changed."""
+    kept = []
+    for result in plan.results:
+        if _runs_once(result):
+            result.action = "skipped"
+            result.hint = "a rollback runs no hook or Job"
+        elif result.identity.group_kind == "Secret" and not restores_secrets and _has_other_values(result):
+            result.action = "kept"
+            result.hint = "it has changed since; --secrets (secrets=true) restores it"
+            kept.append(result)
+        elif result.before and _holds_data(result.identity, result.before):
+            result.action = "skipped"
+    plan.results = [result for result in plan.results if result.action != "kept"]
+    return kept
+
+
+def _runs_once(result: Result) -> bool:
+    return result.is_hook or result.identity.group_kind == "Job.batch"
+
+
+def _holds_data(identity: Identity, stored: Obj) -> bool:
+    """Return whether an object's earlier size, class or schema could be rejected, or lose data."""
+    return identity.group_kind != "Namespace" and (
+        identity.group_kind in DATA_KINDS or HOLDS_DATA in annotations_of(stored)
+    )
+
+
+def _has_other_values(result: Result) -> bool:
+    stored = result.before
+    return stored is None or (bool(stored) and bool(settings.changed_keys(stored, result.manifest.obj)))

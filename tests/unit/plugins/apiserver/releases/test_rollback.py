@@ -1,0 +1,90 @@
+"""A rollback restores an application's objects and their configuration, and neither data nor changed Secrets."""
+
+import base64
+
+import pytest
+
+from tests.unit.plugins.apiserver.releases.conftest import actions, claim, hook, job, reads, secret, server, settings
+from windlass.client.manifests import ApplySet, ReleaseOptions
+from windlass.errors import ConflictError
+
+
+def password(shop):
+    return base64.b64decode(shop.user.get("secrets", "password")["data"]["PASSWORD"]).decode()
+
+
+def test_a_rollback_restores_all_objects_and_runs_no_job(shop):
+    first = (settings("a"), server(1, **reads()), server(1, "legacy"), hook(1), job(1, "seed"))
+    shop.release(*first)
+    shop.user.wait("jobs", "seed", lambda job: job["status"].get("completionTime"))
+    shop.release(settings("b"), server(2, **reads()), server(2, "extra"), hook(2), job(2, "seed"), prune=True)
+    expected = {"settings": "configured", "web": "configured", "legacy": "created", "extra": "pruned"}
+    expected |= {"migrate": "skipped", "seed": "skipped"}
+    assert actions(shop.roll_back(1, dry_run=True)) == expected
+    assert (shop.image(), len(shop.phases())) == ("shop:2", 2)
+    assert actions(shop.roll_back(1)) == expected
+    assert (shop.image(), shop.image("migrate", "jobs"), shop.image("seed", "jobs")) == ("shop:1", "shop:2", "shop:2")
+    assert (shop.names("deployments"), shop.user.get("configmaps", "settings")["data"]) == (
+        {"web", "legacy"},
+        {"MODE": "a"},
+    )
+    assert shop.user.get("releases", "shop.3")["spec"]["rollbackTo"] == 1
+    assert shop.release(*first[:4])["migrate"] == "skipped"
+    shop.roll_back(2)
+    assert (shop.image(), shop.names("deployments")) == ("shop:2", {"web", "extra"})
+
+
+def test_a_rollback_neither_deletes_nor_changes_data(shop):
+    shop.release(server(1), claim())
+    grown = claim()
+    grown["metadata"]["labels"] = {"backup": "daily"}
+    shop.release(server(2), grown, claim(name="uploads"))
+    assert actions(shop.roll_back(1)) == {"web": "configured", "data": "skipped", "uploads": "kept"}
+    assert shop.names("persistentvolumeclaims") == {"data", "uploads"}
+    assert shop.user.get("persistentvolumeclaims", "data")["metadata"]["labels"]["backup"] == "daily"
+
+
+def test_a_changed_secret_returns_only_on_request(shop):
+    shop.release(server(1), secret("leaked"))
+    shop.release(server(2), secret("rotated"))
+    assert (actions(shop.roll_back(1))["password"], password(shop)) == ("kept", "rotated")
+    assert (actions(shop.roll_back(1, restores_secrets=True))["password"], password(shop)) == ("configured", "leaked")
+
+
+def test_releases_with_some_of_the_objects_leave_the_others(shop):
+    shop.release(server(1), server(1, "worker"), server(1, "db"))
+    shop.release(server(2))
+    shop.release(server(3), server(3, "worker"), server(1, "db"))
+    shop.roll_back(2)
+    assert [shop.image(name) for name in ("web", "worker", "db")] == ["shop:2", "shop:1", "shop:1"]
+
+
+@pytest.mark.parametrize("apply_set", [ApplySet("shop"), None])
+def test_a_rollback_deletes_only_what_a_later_release_has_created_and_still_has(shop, apply_set):
+    shop.user.create(settings("a", "earlier"))
+    shop.release(server(1), apply_set=apply_set)
+    added = [settings("a", name) for name in ("earlier", "ours", "recreated", "taken")]
+    shop.release(server(2), *added, apply_set=apply_set)
+    shop.user.cluster.delete("configmaps", "recreated", shop.user.namespace)
+    shop.user.ok("create configmap recreated --from-literal a=b")
+    shop.release(settings("a", "taken"), apply_set=ApplySet("other", take_over=True), field_manager="other")
+    name = next(name for name in shop.names("releases") if name.endswith(".2"))
+    shop.roll_back(1, application=name.removesuffix(".2"))
+    assert shop.names("configmaps") == {"earlier", "recreated", "taken"}
+
+
+def test_a_release_that_was_undone_is_no_target(shop):
+    shop.release(server(1))
+    shop.apply(server(2, is_broken=True), release=ReleaseOptions(rolls_back_on_failure=True, timeout_seconds=0))
+    with pytest.raises(ConflictError, match="is Undone"):
+        shop.roll_back(2)
+
+
+def test_the_history_shows_whether_a_release_became_ready(shop):
+    shop.release(server(1), release=ReleaseOptions(records_readiness=True, commit="abc123"))
+    record = shop.user.wait("releases", "shop.1", lambda record: record["status"]["phase"] == "Ready")
+    assert (record["spec"]["commit"], record["spec"]["images"]) == ("abc123", ["shop:1"])
+    shop.release(server(2, is_broken=True), release=ReleaseOptions(records_readiness=True))
+    shop.release(server(3, is_broken=True), release=ReleaseOptions(records_readiness=True, timeout_seconds=0))
+    shop.user.wait("releases", "shop.2", lambda record: record["status"]["phase"] == "Applied")
+    shop.user.wait("releases", "shop.3", lambda record: record["status"]["phase"] == "Failed")

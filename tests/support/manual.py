@@ -26,7 +26,7 @@ SCRIPT = re.compile(r"^```(sh|console)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 FILE = re.compile(r"as `([\w.-][\w./-]*)`:\n\n```\w*\n(.*?)^```", re.MULTILINE | re.DOTALL)
 """A block that the reader is told to save "as `NAME`:"."""
 ONLY_READS = re.compile(
-    r"(windlass (get|status|logs|history|usage|top|why|explain|compose ps|\w+ list|exec \S+ -- (cat|ls))"
+    r"(windlass (get|releases|status|logs|history|usage|top|why|explain|compose ps|\w+ list|exec \S+ -- (cat|ls))"
     r"|\S*kubectl (get|auth can-i)|docker ps|ip -brief|cat [\w./*-]+$|ls|curl|grep)\b"
 )
 """These are repeated until their output matches, because the cluster has more time to settle when a person types."""

@@ -22,6 +22,10 @@ class Hints(Protocol):
         """Return a clause if the working directory suggests that the group's subcommand was meant."""
         ...
 
+    def application_in_directory(self, namespace: str) -> tuple[str, str] | None:
+        """Return the namespace and name of the group's application in the working directory. `namespace` is `-n`."""
+        ...
+
 
 def unknown_command_hints(name: str, known: Collection[str]) -> list[str]:
     """Return the sentences of the groups that are among the `known` commands."""
@@ -33,6 +37,11 @@ def directory_hint(name: str) -> str:
     """Return what the user may have meant by this command in the working directory, or ''."""
     clauses = [hints.for_directory(name) for hints in _load().values()]
     return "; ".join(clause for clause in clauses if clause)
+
+
+def application_in_directory(namespace: str) -> tuple[str, str] | None:
+    """Return the namespace and name of the application whose files are in the working directory, if a group has one."""
+    return next(filter(None, (hints.application_in_directory(namespace) for hints in _load().values())), None)
 
 
 def _load() -> dict[str, Hints]:

@@ -1,4 +1,4 @@
-"""Everyday work with applications: the commands that kubectl also has, such as `logs` and `rollout`.
+"""Everyday work with applications: `releases`, `rollback`, and the commands that kubectl also has, such as `logs`.
 
 They are clients of the API and import nothing of the server, so they need only a kubeconfig. `get`, `apply` and
 `delete` work on any kind, and are in core's `windlass.cli.commands`.

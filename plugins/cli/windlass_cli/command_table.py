@@ -3,7 +3,7 @@
 from windlass import CommandRegistration
 
 FINISHING: dict[str, bool | tuple[str, ...]] = {
-    **dict.fromkeys(("create", "delete", "scale"), True),
+    **dict.fromkeys(("create", "delete", "rollback", "scale"), True),
     "rollout": ("pause", "resume", "restart", "undo"),
 }
 """The commands for applications that change something; see `CommandRegistration.finishes`."""
@@ -40,6 +40,8 @@ COMMANDS = [
     _command("port-forward", "port_forward:port_forward", "Forward local ports to a pod, Service or workload."),
     _command("scale", "scale:scale", "Set the number of pods of a workload."),
     _command("rollout", "rollout:rollout", "Wait for, list, undo or restart rollouts."),
+    _command("releases", "releases:releases", "List the releases of an application, or of all."),
+    _command("rollback", "rollback:rollback", "Return an application to an earlier release."),
     _command("top", "top:top", "Show the CPU and memory usage of pods or nodes, or devices."),
     _node_command("drain", "drain:drain", "Cordon a node and evict its pods."),
     _node_command("cordon", "cordon:cordon", "Stop scheduling new pods on a node."),

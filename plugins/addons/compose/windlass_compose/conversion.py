@@ -26,7 +26,7 @@ from windlass_compose.image_names import builders
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
-from windlass_compose.names import object_name
+from windlass_compose.names import apply_set_of, object_name
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.neighbours import NeighbourCheck
 from windlass_compose.option_volumes import create_option_volumes
@@ -209,9 +209,7 @@ class Converter:
         # Projects with equal files may still build different code.
         origin = origin_of(self.project, self.request, () if self._unbuilt else manifests)
         selector = "" if self.request.is_deletion else _enabled_services(self.project)
-        return Conversion(
-            manifests, (), self._namespace, f"compose-{namespace_of(self.project.model)}", selector, origin
-        )
+        return Conversion(manifests, (), self._namespace, apply_set_of(self.project.model), selector, origin)
 
     def _translate(self, facts: Facts, images: Mapping[str, str]) -> Translation:
         project = self.project

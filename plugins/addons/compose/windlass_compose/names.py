@@ -37,3 +37,8 @@ def namespace_of(model: ObjView) -> str:
     """Return a project's namespace. Users type it, so an underscore just becomes a dash."""
     name: str = model["name"].replace("_", "-").strip("-")
     return name if LABEL.fullmatch(name) else object_name(model["name"])
+
+
+def apply_set_of(model: ObjView) -> str:
+    """Return the name of a project's ApplySet, and so of its releases."""
+    return f"compose-{namespace_of(model)}"

@@ -68,6 +68,11 @@ class Timing:
         return min((phases[event] for event in self.events if event in phases), default=None)
 
 
+def is_hook(manifest: Manifest) -> bool:
+    """Return whether an object has a hook's annotation, valid or not."""
+    return bool(_words(manifest.obj, ARGO_HOOK) or _words(manifest.obj, HELM_HOOK))
+
+
 def without_other_hooks(manifests: Sequence[Manifest]) -> tuple[list[Manifest], list[str]]:
     """Return the objects that a release may apply, and a warning for each other one. Raises 400 if none is left."""
     installed = []

@@ -5,10 +5,12 @@ from collections.abc import Sequence
 
 from windlass_api.manifests.application import significance_of
 from windlass_api.manifests.applyset import short_hash
+from windlass_api.manifests.hooks import is_hook
 from windlass_api.manifests.options import Options
 from windlass_api.manifests.ownership import Ownership
 from windlass_api.manifests.results import Result
 from windlass_api.releases.history import Application
+from windlass_api.releases.plan import Plan
 
 CLUSTER_NAMESPACE = "kube-system"
 """Has the releases of files without a namespaced object."""
@@ -16,9 +18,27 @@ HASH_LENGTH = 5
 _HASH_OF_PATHS = re.compile(r"(^|-)[0-9a-f]{16}$")
 
 
+def may_record(plan: Plan, application: Application) -> bool:
+    """Return whether the check has shown that the caller can write where the release would be recorded.
+
+    A skipped hook is not checked, and an existing Namespace needs no permission.
+    """
+    if plan.rollback_to or any(
+        one.namespace == application.namespace and one.action != "skipped" for one in plan.results
+    ):
+        return True
+    return (
+        bool(plan.changes)
+        and application.namespace == CLUSTER_NAMESPACE
+        and not any(one.namespace for one in plan.results)
+    )
+
+
 def application_of_files(options: Options, ownership: Ownership | None, results: Sequence[Result]) -> Application:
-    """Return the application. Its namespace is one of the objects', so that only its writers can add to its history."""
-    namespaces = {result.namespace for result in results if result.resource and result.resource.namespaced}
+    """Return the application. Its namespace is one of the objects'."""
+    namespaced = [result for result in results if result.resource and result.resource.namespaced]
+    ordinary = [result for result in namespaced if not is_hook(result.manifest)]
+    namespaces = {result.namespace for result in ordinary or namespaced}
     is_at_home = options.namespace in namespaces or not results
     namespace = options.namespace if is_at_home else min(namespaces, default=CLUSTER_NAMESPACE)
     if ownership is None:

@@ -10,7 +10,7 @@ from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import RELEASES
 from windlass.client.rollout import RolloutError
-from windlass.errors import ConflictError, GoneError, KeyExistsError, RequestTimeoutError
+from windlass.errors import BadRequestError, ConflictError, GoneError, KeyExistsError, RequestTimeoutError
 from windlass_api.manifests.applier import Applier
 from windlass_api.manifests.deletion import Deletion
 from windlass_api.manifests.dry_run import DryRun
@@ -25,7 +25,7 @@ from windlass_api.releases import readiness, removing, rollback
 from windlass_api.releases.execution import Execution
 from windlass_api.releases.history import Application, History, application_of
 from windlass_api.releases.kinds import SUCCESSFUL, WRITING, Phase
-from windlass_api.releases.naming import application_of_files
+from windlass_api.releases.naming import application_of_files, may_record
 from windlass_api.releases.plan import Plan
 from windlass_api.releases.planning import Past, Planner, needed_by
 from windlass_api.releases.services import Services
@@ -170,9 +170,11 @@ class Submission:
             return await self._completed(outcome)
         if not outcome.has_succeeded:
             return await self._completed(_rejected(outcome))
-        is_first = not survey.records and any(result.namespace for result in plan.results)
-        if is_different or is_first:
+        if may_record(plan, survey.application) and (is_different or not survey.records):
             outcome = await self._carry_out(survey, plan)
+        elif is_different and plan.changes:
+            where = f'namespace "{survey.application.namespace}"'
+            raise BadRequestError(f"nothing was changed: every object in {where} is a hook for another event")
         else:
             outcome = await self._confirm(survey, plan)
         is_ready = outcome.release and plan.options.rolls_back_on_failure

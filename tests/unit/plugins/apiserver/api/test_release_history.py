@@ -140,6 +140,22 @@ async def test_a_user_who_can_write_nothing_leaves_no_record(api):
     assert (await api.get("/apis/windlass.dev/v1/releases"))["items"] == []
 
 
+@pytest.mark.parametrize(("own_events", "code"), [("", 200), ("pre-install", 400)])
+async def test_a_hook_that_is_never_checked_does_not_choose_the_namespace_of_the_record(api, own_events, code):
+    def placed(namespace, events):
+        metadata = {"name": "a", "namespace": namespace, "annotations": {"helm.sh/hook": events} if events else {}}
+        return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
+
+    objects = (placed("kube-public", own_events), placed("default", "pre-upgrade"))
+    assert (await release(api, *objects)).status == code
+    assert await phases(api) == {}
+
+
+async def test_files_without_a_namespaced_object_are_recorded_in_kube_system(api):
+    await release(api, "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n")
+    assert await exists(api, "/apis/windlass.dev/v1/namespaces/kube-system/releases/shop.1")
+
+
 async def test_a_second_release_waits_for_the_first(api):
     first = await start_migration(api)
     impatient = await release(api, server(2), query=f"{SHOP}&timeoutSeconds=0")

@@ -107,7 +107,7 @@ def apply(  # noqa: PLR0913 - one per option
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
             results.extend(connection.run_without_loop(partial(submit, submission=submission)))
         _show(results, output, dry_run=dry_run, server_side=server_side)
-        if wait and not dry_run:
+        if (wait or rollback_on_failure) and not dry_run:
             connection.run_without_loop(wait_for_results)
 
 

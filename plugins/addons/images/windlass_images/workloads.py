@@ -1,10 +1,9 @@
 """The kinds whose objects name images."""
 
-from windlass import NotFoundError, Obj, Resource
+from windlass import NotFoundError, Obj
+from windlass.apis.resources import RELEASES
 from windlass.client import Client
 from windlass.errors import HIDDEN_OBJECTS
-
-RELEASES = Resource("windlass.dev", "v1", "releases")
 
 WORKLOADS = {
     "/apis/batch/v1": ("cronjobs", "jobs"),

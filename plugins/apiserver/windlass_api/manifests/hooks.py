@@ -60,12 +60,12 @@ class Timing:
         order = _number(manifest, WEIGHT if events and not _words(obj, WAVE) else WAVE)
         return cls(events, order, "hooksucceeded" in policies, "hookfailed" in policies)
 
-    def phase(self, *, is_install: bool) -> Phase | None:
-        """Return the earliest phase of the object, or None if it has none in such a release."""
+    def phases(self, *, is_install: bool) -> list[Phase]:
+        """Return the phases of such a release in which the object is applied, in their order."""
         if not self.events:
-            return Phase.MAIN
+            return [Phase.MAIN]
         phases = _INSTALL_EVENTS if is_install else _UPGRADE_EVENTS
-        return min((phases[event] for event in self.events if event in phases), default=None)
+        return sorted({phases[event] for event in self.events if event in phases})
 
 
 def is_hook(manifest: Manifest) -> bool:

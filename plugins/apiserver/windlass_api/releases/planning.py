@@ -42,7 +42,7 @@ class Planner:
         plan = self._plan
         plan.is_install = self._is_install()
         for result in plan.results:
-            if result.timing.phase(is_install=plan.is_install) is None and result.action != "skipped":
+            if not result.timing.phases(is_install=plan.is_install) and result.action != "skipped":
                 _skip(result, f"it is a hook for {', '.join(result.timing.events)}")
         active = [result for result in in_writing_order(plan.results) if result.action != "skipped"]
         for result in active:
@@ -119,8 +119,9 @@ class Planner:
         for index, result in enumerate(self._plan.results):
             if result.action == "skipped":
                 continue
-            # The dry run of a repeated object has not seen the first one.
-            if result.action != "unchanged" or result.has_outdated_records or result.identity in seen:
+            # The dry run of a repeated object has not seen the first one, nor a hook's deletion between two phases.
+            is_repeated = result.identity in seen or len(result.timing.phases(is_install=self._plan.is_install)) > 1
+            if result.action != "unchanged" or result.has_outdated_records or is_repeated:
                 after = None if result.is_deferred or not result.before else result.applied
                 self._plan.changes[index] = Change(result.before, after)
             seen.add(result.identity)

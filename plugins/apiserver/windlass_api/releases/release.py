@@ -199,7 +199,7 @@ class Release:
         """Revert the changed objects in the reverse order, then delete the new ones. Hooks and Jobs stay."""
         plan = self.plan
         self.report("undoing the release")
-        indexes = [index for step in plan.steps for index in step.writes if index in self._written]
+        indexes = dict.fromkeys(index for step in plan.steps for index in step.writes if index in self._written)
         undoable = [index for index in reversed(indexes) if self._is_undoable(plan.results[index])]
         changed = [index for index in undoable if plan.changes[index].before != {}]
         for index in changed:

@@ -72,14 +72,16 @@ class Sequencer:
         preliminary += self._hook_steps(first_hooks)
         for step in preliminary:
             step.is_preliminary = True
-        steps = [*preliminary, *self._waves(last_hooks), *self._hook_steps(last_hooks)]
+        steps = [*preliminary, *self._waves(last_hooks)]
+        steps.append(self._repeating(last_hooks, Phase.POST))
+        steps += self._hook_steps(last_hooks)
         return [step for step in steps if step.writes or step.checks or step.awaits or step.deletes]
 
-    def _phase(self, result: Result) -> Phase | None:
-        return result.timing.phase(is_install=self._plan.is_install)
+    def _phases(self, result: Result) -> list[Phase]:
+        return result.timing.phases(is_install=self._plan.is_install)
 
     def _hooks(self, phase: Phase) -> list[Result]:
-        hooks = [result for result in self._active if self._phase(result) is phase]
+        hooks = [result for result in self._active if phase in self._phases(result)]
         running = sorted((hook for hook in hooks if hook.runs_as_hook), key=lambda hook: hook.manifest.name)
         others = [hook for hook in hooks if not hook.runs_as_hook]
         return sorted([*others, *running], key=lambda hook: hook.timing.order)
@@ -120,17 +122,24 @@ class Sequencer:
             yield step
         yield self._cleaning(hooks)
 
+    def _repeating(self, results: Sequence[Result], phase: Phase) -> Step:
+        """Let the hooks that an earlier phase has applied be written again. Return the step that deletes their runs."""
+        repeated = [result for result in results if self._phases(result)[0] is not phase]
+        self._unwritten.update(self._numbers(repeated))
+        return Step(deletes=self._numbers([hook for hook in repeated if hook.runs_as_hook]))
+
     def _cleaning(self, hooks: Sequence[Result]) -> Step:
         """Return the step after the last hook of a phase, which may need the earlier ones."""
         return Step(deletes=self._numbers([hook for hook in hooks if hook.timing.is_deleted_on_success]))
 
     def _waves(self, last_hooks: Sequence[Result]) -> Iterator[Step]:
         options = self._plan.options
-        main = [result for result in self._active if self._phase(result) is Phase.MAIN]
+        main = [result for result in self._active if Phase.MAIN in self._phases(result)]
         main.sort(key=lambda result: result.timing.order)
         waves = [list(wave) for _, wave in groupby(main, key=lambda result: result.timing.order)]
         # Helm waits before its last hooks only if it is asked to, and some charts become ready only through them.
         follows_readiness = any(options.observes_readiness or "postsync" in hook.timing.events for hook in last_hooks)
+        yield self._repeating(main, Phase.MAIN)
         for wave in waves:
             step = self._writing(wave)
             awaits_all = wave is not waves[-1] or follows_readiness or options.rolls_back_on_failure

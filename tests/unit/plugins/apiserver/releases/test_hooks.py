@@ -105,6 +105,19 @@ def test_deletion_policies(shop, policy, exit_code, left):
     assert (shop.names("jobs"), shop.names("serviceaccounts")) == (left, {"default"})
 
 
+@pytest.mark.parametrize("is_left_over", [False, True])
+def test_a_hook_for_two_phases_is_applied_in_both(shop, is_left_over):
+    both = "pre-install,post-install"
+    account = declare("v1", "ServiceAccount", "patcher", {"helm.sh/hook": both, POLICY: "hook-succeeded"})
+    last = hook(1, "patch", "post-install")
+    last["spec"]["template"]["spec"]["serviceAccountName"] = "patcher"
+    if is_left_over:
+        kept = declare("v1", "ServiceAccount", "patcher", {"helm.sh/hook": both})
+        assert shop.apply(server(1), kept, hook(1, "check", both, exit_code=1))[-1].error
+    assert completion_order(shop, server(1), account, hook(1, "check", both), last) == ["check", "check", "patch"]
+    assert shop.names("serviceaccounts") == {"default"}
+
+
 def test_a_hook_that_deletes_itself_at_once_is_seen_to_succeed(shop):
     migration = hook(1)
     migration["spec"]["ttlSecondsAfterFinished"] = 0

@@ -92,6 +92,7 @@ def set_aside(plan: Plan, *, restores_secrets: bool) -> list[Result]:
             kept.append(result)
         elif result.before and _holds_data(result.identity, result.before):
             result.action = "skipped"
+            result.hint = "a rollback leaves data as it is"
     plan.results = [result for result in plan.results if result.action != "kept"]
     return kept
 

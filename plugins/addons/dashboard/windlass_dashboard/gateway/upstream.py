@@ -23,8 +23,6 @@ RESPONSE_HEADERS = ("content-type", "retry-after", "warning", "windlass-missing"
 """The only headers that are returned. A proxied pod cannot set a cookie, redirect, or replace the security policy."""
 RESPONSE_SECONDS = 75.0
 """The time until a response must begin. It exceeds the API server's own limit of 60 s, whose error says more."""
-_RELEASING = re.compile(r"/apis/windlass\.dev/v1/(manifests|namespaces/[^/]+/releases/[^/]+/rollback)")
-"""These respond only when the release's hook Jobs have finished, so the server alone limits their time."""
 _PATH = re.compile(r"/[!-~]*")
 
 
@@ -43,8 +41,7 @@ class Upstream:
     ) -> AbstractAsyncContextManager[HttpStream]:
         """Send a request for `target`, a quoted path with its query. Raises ApiError if there is no response."""
         request = _request(method, target, headers, body)
-        is_limited = not (method == "POST" and _RELEASING.fullmatch(request.path))
-        return self._connect(lambda: self.transport.stream(request), is_limited=is_limited)
+        return self._connect(lambda: self.transport.stream(request))
 
     def websocket(
         self, target: str, protocols: Sequence[str]
@@ -70,21 +67,14 @@ class Upstream:
             return response
 
     @asynccontextmanager
-    async def _connect[T](
-        self, connect: Callable[[], AbstractAsyncContextManager[T]], *, is_limited: bool = True
-    ) -> AsyncIterator[T]:
+    async def _connect[T](self, connect: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
         async with AsyncExitStack() as stack:
-
-            async def attempt() -> T:
-                opening = stack.enter_async_context(connect())
-                return await (self._in_time(opening) if is_limited else opening)
-
             try:
-                opened = await attempt()
+                opened = await self._in_time(stack.enter_async_context(connect()))
             except UnavailableError:  # the request was not sent, so it can be repeated
                 async with self._failing_over:
                     await self.failover.check()
-                opened = await attempt()
+                opened = await self._in_time(stack.enter_async_context(connect()))
             yield opened
 
     async def _in_time[T](self, opening: Coroutine[Any, Any, T]) -> T:

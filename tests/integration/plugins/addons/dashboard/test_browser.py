@@ -1,5 +1,6 @@
 """The dashboard in headless Chromium."""
 
+import base64
 import json
 import re
 from collections import Counter
@@ -36,6 +37,21 @@ CUT_OFF = """cells => cells
     .map(cell => cell.textContent)"""
 
 
+def application(namespace, version):
+    secret = {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": "db"},
+        "stringData": {"password": f"pw{version}"},
+    }
+    return [deployment(namespace, replicas=1, image=f"web:{version}"), secret]
+
+
+def preview(page, *objects):
+    page.get_by_label("Manifests").fill(yaml.safe_dump_all(objects))
+    button(page, "Preview").click()
+
+
 def test_a_link_logs_in_one_browser_and_leaves_no_credential_in_the_url(browser, gateway):
     address = gateway.login_link()
     with tab(browser) as page, tab(browser) as stranger:
@@ -54,14 +70,10 @@ def test_submit_shows_a_diff_and_the_workload_becomes_ready(page, cluster, names
     service["spec"] = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
     visit(page, f"submit?namespace={namespace}")
 
-    def preview(*objects):
-        page.get_by_label("Manifests").fill(yaml.safe_dump_all(objects))
-        button(page, "Preview").click()
-
-    preview(deployment(namespace, replicas=-1))
+    preview(page, deployment(namespace, replicas=-1))
     expect(page.get_by_text(re.compile(r"Line \d+: .*spec.replicas"))).to_be_visible()
     expect(button(page, "Apply")).to_be_disabled()
-    preview(deployment(namespace, image="web:1"), service)
+    preview(page, deployment(namespace, image="web:1"), service)
     expect(page.locator(".diff .added", has_text="image: web:1")).to_be_visible()
     assert cluster.list("deployments", namespace) == []
     button(page, "Apply").click()
@@ -69,7 +81,7 @@ def test_submit_shows_a_diff_and_the_workload_becomes_ready(page, cluster, names
 
     is_settled = lambda it: it["metadata"]["annotations"] and it["status"]["readyReplicas"] == 2
     cluster.wait_for("deployments", "web", is_settled, namespace=namespace, seconds=SECONDS)
-    preview(deployment(namespace, image="web:2"))
+    preview(page, deployment(namespace, image="web:2"))
     expect(page.locator(".diff :is(.added, .removed)")).to_have_text(
         [re.compile(r"^- .*web:1"), re.compile(r"^\+ .*web:2")]
     )
@@ -79,6 +91,78 @@ def test_submit_shows_a_diff_and_the_workload_becomes_ready(page, cluster, names
     expect(status(page)).to_have_text("Ready")
     expect(page.locator(".topology a", has_text="Pod · Running")).to_have_count(2)
     expect(page.locator(".topology a", has_text="Service")).to_contain_text("front")
+
+
+def test_a_rollback_shows_its_plan_and_restores_secrets_only_on_request(page, cluster, namespace):
+    def deployed():
+        (container,) = cluster.get("deployments", "web", namespace)["spec"]["template"]["spec"]["containers"]
+        return container["image"], base64.b64decode(cluster.get("secrets", "db", namespace)["data"]["password"])
+
+    visit(page, f"submit?namespace={namespace}")
+    page.get_by_label("Application").fill("shop")
+    for version in (1, 2):
+        preview(page, *application(namespace, version))
+        button(page, "Apply").click()
+        expect(page.get_by_text("Applied 2 objects.")).to_be_visible()
+    link(page.locator("main"), "Releases").click()
+    rows = page.locator("tbody tr")
+    expect(rows.locator("[data-label=Images]")).to_have_text(["web:2", "web:1"])
+    expect(rows.first).to_contain_text("Current")
+    expect(rows.first).to_contain_text("admin")
+
+    dialog = page.get_by_role("dialog")
+    button(page, "Roll shop back to release 1").click()
+    expect(dialog.locator(".facts dd")).to_have_text(["web:2", "web:1"])
+    expect(dialog.locator(".result", has_text="Deployment")).to_contain_text("Change")
+    expect(dialog.locator(".result", has_text="Secret")).to_contain_text("Keep")
+    expect(dialog).to_contain_text("it has changed since")
+    assert deployed() == ("web:2", b"pw2")
+    button(dialog, "Roll back").click()
+    expect(dialog).to_contain_text("Rolled back.")
+    confirm(page, "Close")
+    assert deployed() == ("web:1", b"pw2")
+    expect(rows.first).to_contain_text("Rollback to 1")
+
+    button(page, "Roll shop back to release 1").click()
+    dialog.get_by_label("Secrets", exact=True).select_option("restore")
+    expect(dialog.locator(".result", has_text="Secret")).to_contain_text("Change")
+    button(dialog, "Roll back").click()
+    expect(dialog).to_contain_text("Rolled back.")
+    confirm(page, "Close")
+    assert deployed() == ("web:1", b"pw1")
+
+
+def test_submit_shows_a_running_hook_and_what_its_failure_skips(page, cluster, namespace):
+    metadata = {"name": "migrate", "annotations": {"argocd.argoproj.io/hook": "PreSync"}}
+    template = {"spec": pod_manifest(restartPolicy="Never")["spec"]}
+    hook = {
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": metadata,
+        "spec": {"backoffLimit": 0, "template": template},
+    }
+    visit(page, f"submit?namespace={namespace}")
+    page.get_by_label("Application").fill("shop")
+    page.get_by_label("Wait, and roll back on failure").check()
+    preview(page, hook, deployment(namespace))
+    with page.expect_request("**/manifests?*wait=true&rollbackOnFailure=true*"):
+        button(page, "Apply").click()
+    expect(page.locator(".state.loading")).to_contain_text("job.batch/migrate")
+    expect(button(page, "Preview")).to_be_disabled()
+    cluster.wait_for(
+        "jobs", "migrate", lambda job: job and job["status"].get("ready"), namespace=namespace, seconds=SECONDS
+    )
+    (pod,) = cluster.list("pods", namespace)
+    cluster.fail_pod(pod["metadata"]["name"], exit_code=3, namespace=namespace)
+    expect(page.locator(".result .badge")).to_have_text(["Failed", "Skipped"])
+    expect(page.locator(".callout.bad")).to_contain_text("The release was undone")
+    assert cluster.list("deployments", namespace) == []
+    link(page.locator("main"), "Releases").click()
+    expect(page.locator("[data-label=Result] .badge")).to_have_text("Undone")
+    page.locator(".excerpt").click()
+    expect(page.get_by_role("dialog")).to_contain_text(MARKUP)
+    expect(page.locator("main img, dialog img")).to_have_count(0)
+    confirm(page, "Close")
 
 
 def test_a_pending_pod_is_explained(page, cluster, namespace):
@@ -380,6 +464,7 @@ def test_every_page_renders_at_phone_width(page, cluster, namespace):
         "r/persistentvolumes",
         *objects,
         "submit",
+        "releases",
         "x/history",
         "x/queues",
         "",

@@ -297,20 +297,6 @@ async def test_a_frozen_api_server_is_reported(connect, fake_server, monkeypatch
     assert all(message.startswith("the API server did not respond") for message in await messages_of(session))
 
 
-@pytest.mark.parametrize("path", ["manifests", "namespaces/shop/releases/web.1/rollback"])
-async def test_a_release_may_take_longer_than_other_requests(connect, fake_server, monkeypatch, path):
-    async def run_hook(_request):
-        await asyncio.sleep(0.05)
-        return web.json_response({})
-
-    route = f"/apis/windlass.dev/v1/{path}"
-    _, session = await connect(HttpTransport(await fake_server(web.route("*", route, run_hook))))
-    monkeypatch.setattr("windlass_dashboard.gateway.upstream.RESPONSE_SECONDS", 0)
-    for method, status in (("POST", 200), ("GET", 504)):
-        async with session.request(method, f"/cluster{route}") as response:
-            assert response.status == status
-
-
 @pytest.mark.parametrize(
     ("error", "message"),
     [

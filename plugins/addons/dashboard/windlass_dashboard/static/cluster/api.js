@@ -11,12 +11,13 @@ export function withQuery(path, query = {}) {
 /** Send a request and return its JSON. A body that is not a string is sent as JSON. Throws ApiError. */
 export function request(
   path,
-  { method = "GET", query, body, type = "application/json", accept, signal, onHeaders } = {},
+  { method = "GET", query, body, type = "application/json", accept, signal, onHeaders, onLine } = {},
 ) {
   return call(`/cluster${withQuery(path, query)}`, {
     method,
     signal,
     onHeaders,
+    onLine,
     body: typeof body === "object" ? JSON.stringify(body) : body,
     headers: { Accept: accept ?? "application/json", ...(body !== undefined && { "Content-Type": type }) },
   });

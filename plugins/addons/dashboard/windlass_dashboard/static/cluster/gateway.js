@@ -29,13 +29,17 @@ export const disconnected = () =>
 
 const timedOut = () => new ApiError({ code: 504, message: "the API server did not respond in time" });
 
-/** Send a request, and return the parsed JSON of its response. Throws ApiError. */
-export async function call(path, { token = localStorage.getItem(TOKEN), headers, onHeaders, ...options } = {}) {
+/**
+ * Send a request, and return the parsed JSON of its response. Throws ApiError.
+ * `onLine` gets each value of a response in JSON Lines as it arrives.
+ */
+export async function call(path, { token = localStorage.getItem(TOKEN), headers, onHeaders, onLine, ...options } = {}) {
   let response;
   let text;
   try {
     response = await fetch(path, { ...options, headers: { ...headers, Authorization: `Bearer ${token}` } });
-    text = await response.text();
+    const hasLines = onLine && response.headers.get("Content-Type") === "application/jsonl";
+    text = hasLines ? await readLines(response, onLine) : await response.text();
   } catch {
     throw options.signal?.reason?.name === "TimeoutError" ? timedOut() : disconnected();
   }
@@ -46,6 +50,21 @@ export async function call(path, { token = localStorage.getItem(TOKEN), headers,
   const error = new ApiError({ ...status, code: response.status });
   if (error.reason === "LoginRequired") onLogout(error);
   throw error;
+}
+
+/** Return the last line. */
+async function readLines({ body }, onLine) {
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  let partial = "";
+  let last = "";
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const lines = chunk.value.split("\n");
+    lines[0] = partial + lines[0];
+    partial = lines.pop();
+    for (const line of lines) onLine(JSON.parse(line));
+    last = lines.at(-1) ?? last;
+  }
+  return last;
 }
 
 /** Return the message of an error that is not a Status. A proxy's page of HTML is of no use in a banner. */

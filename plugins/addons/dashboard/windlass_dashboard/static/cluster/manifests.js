@@ -3,34 +3,43 @@
 // Both return the server's response, which has `results` for the objects, or {error} if it was rejected as a whole.
 
 import { isAllowed, request } from "./api.js";
+import { ApiError, disconnected } from "./gateway.js";
 import { pathOf, resource } from "./resources.js";
 
 export const RELEASES = "releases.windlass.dev";
+const DRY_RUN = { dryRun: "All", includeObject: true };
 
-const send = (path, options) =>
-  request(path, { method: "POST", ...options }).catch((error) => (error.status?.results ? error.status : { error }));
+/** Lines of progress keep the request open while hooks run. Browsers and proxies limit the wait for a response. */
+async function send(path, { query, ...options }, onProgress) {
+  const onLine = ({ progress }) => progress && onProgress?.(progress);
+  try {
+    const last = await request(path, { method: "POST", query: { ...query, progress: true }, onLine, ...options });
+    if (last.results) return last;
+    return { error: last.kind === "Status" ? new ApiError(last) : disconnected() };
+  } catch (error) {
+    return { error };
+  }
+}
 
-export const submitManifests = (text, query) =>
-  send("/apis/windlass.dev/v1/manifests", { type: "application/yaml", body: text, query });
+export const submitManifests = (text, query, onProgress) =>
+  send("/apis/windlass.dev/v1/manifests", { type: "application/yaml", body: text, query }, onProgress);
 
-export const rollBackTo = ({ metadata }, query) => send(pathOf(resource(RELEASES), metadata, "rollback"), { query });
+export const rollBackTo = ({ metadata }, query, onProgress) =>
+  send(pathOf(resource(RELEASES), metadata, "rollback"), { query }, onProgress);
 
 export const isAccepted = ({ error, results }) => !error && results.every((result) => !result.error);
 
 /** Return whether a result's object was converted from another format, such as Compose. */
-export const isConverted = ({ file }) => Boolean(file?.endsWith("(converted)"));
-
-/** The parameters of a dry run whose results can be shown as diffs. */
-export const DRY_RUN = { dryRun: "All", includeObject: true };
+const isConverted = ({ file }) => Boolean(file?.endsWith("(converted)"));
 
 /** Give each result of a dry run that changes an object the `stored` one, if the user may read it. */
-export async function addStoredObjects(results = []) {
+async function addStoredObjects(results = []) {
   const add = async (result) => {
     const [version, group] = result.apiVersion.split("/").reverse();
     const path = pathOf({ group, version, plural: result.resource, namespaced: true }, result);
     result.stored = await request(path).catch(() => undefined);
   };
-  await Promise.all(results.filter(({ action }) => ["configured", "replaced"].includes(action)).map(add));
+  await Promise.all(results.filter(({ action }) => ["configured", "replaced", "ran"].includes(action)).map(add));
 }
 
 /**

@@ -4,14 +4,15 @@ import { objectHref } from "../app/router.js";
 import { RELEASES } from "../cluster/manifests.js";
 import { h } from "../lib/dom.js";
 import { NAMESPACE } from "../widgets/columns.js";
-import { age, badge, heading, link, muted, note, prose } from "../widgets/parts.js";
+import { showDialog } from "../widgets/dialog.js";
+import { age, badge, heading, link, muted, prose } from "../widgets/parts.js";
 import { showRollback } from "../widgets/rollback.js";
 import { lacks } from "../widgets/states.js";
 import { table } from "../widgets/table.js";
 
 const LEVELS = { Applied: "ok", Ready: "ok", Failed: "bad", Undone: "bad" };
-/** The phases of a release that has ended, and whose objects were stored. */
-const TARGETS = ["Applied", "Ready", "Failed"];
+/** The phases of a release whose objects were all stored. */
+const TARGETS = ["Waiting", "Applied", "Ready", "Failed"];
 const COMMIT = /^([0-9a-f]{10})[0-9a-f]+/;
 const DIGEST = /(@sha256:[0-9a-f]{12})[0-9a-f]+$/;
 
@@ -20,9 +21,9 @@ export function releasesPage(scope) {
   const releases = scope.watch(RELEASES, { namespace });
   const currentOf = (release) => currentRelease(releases.items, release);
   const columns = [
-    { title: "Application", width: 150, value: ({ spec }) => spec.application, cell: applicationLink },
-    !namespace && { ...NAMESPACE, width: 110, isMinor: false },
-    { title: "Number", width: 84, value: ({ spec }) => spec.number },
+    { title: "Application", width: 130, value: ({ spec }) => spec.application, cell: applicationLink },
+    !namespace && { ...NAMESPACE, width: 104, isMinor: false },
+    { title: "Number", width: 76, value: ({ spec }) => spec.number },
     {
       title: "Age",
       width: 64,
@@ -32,16 +33,16 @@ export function releasesPage(scope) {
       order: ({ metadata, spec }) => -Date.parse(metadata.creationTimestamp) - spec.number / (spec.number + 1),
       cell: ({ metadata }) => age(metadata.creationTimestamp),
     },
-    { title: "User", width: 100, value: ({ spec }) => spec.user?.name },
+    { title: "User", width: 90, value: ({ spec }) => spec.user?.name },
     {
       title: "Commit",
-      width: 110,
+      width: 104,
       value: ({ spec }) => spec.commit,
       cell: ({ spec }) => spec.commit?.replace(COMMIT, "$1"),
     },
     {
       title: "Images",
-      width: 160,
+      width: 140,
       value: ({ spec }) => spec.images?.join(" "),
       cell: ({ spec }) => spec.images?.map((image) => h("div", image.replace(DIGEST, "$1"))),
     },
@@ -51,12 +52,13 @@ export function releasesPage(scope) {
       width: 112,
       value: () => "",
       cell: (release) =>
-        release === currentOf(release) ? muted("Current") : rollBackButton(scope, release, currentOf),
+        release === currentOf(release)
+          ? badge({ level: "idle", label: "Current" })
+          : rollBackButton(scope, release, currentOf),
     },
   ];
   const empty = prose(
-    `No releases${namespace ? ` in the namespace ${namespace}` : ""}. ` +
-      "`windlass apply` records them, and so does Submit for a named application.",
+    `No releases${namespace ? ` in the namespace ${namespace}` : ""}. ` + "`windlass apply` and Submit record them.",
   );
   return [
     heading("Releases"),
@@ -73,12 +75,26 @@ function currentRelease(all, { metadata: { namespace }, spec: { application } })
 
 const applicationLink = ({ metadata, spec }) => link(objectHref(RELEASES, metadata), spec.application);
 
-function resultCell({ spec: { rollbackTo }, status: { phase = "Running", message } = {} }) {
+function resultCell({ metadata, spec: { rollbackTo }, status: { phase = "Running", message } = {} }) {
   return [
     badge({ level: LEVELS[phase] ?? "busy", label: phase }),
     rollbackTo && muted(` Rollback to ${rollbackTo}`),
-    message && note(prose(message)),
+    message && messageExcerpt(metadata, message),
   ];
+}
+
+/** A failure's message has its diagnosis and lines of logs, which need the width of a dialog. */
+function messageExcerpt({ name }, message) {
+  const onclick = () =>
+    showDialog(`Result of ${name}`, (close) =>
+      h(
+        "div",
+        { class: "field release" },
+        h("pre", { class: "evidence" }, message),
+        h("footer", h("button", { onclick: close }, "Close")),
+      ),
+    );
+  return h("button", { class: "excerpt", title: "Show the whole message", onclick }, message);
 }
 
 function rollBackButton(scope, release, currentOf) {

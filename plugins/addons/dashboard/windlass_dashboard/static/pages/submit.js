@@ -1,7 +1,7 @@
 // Paste or drop manifests, review the diff of a dry run, and apply exactly what was reviewed.
 
 import { session } from "../cluster/gateway.js";
-import { isAccepted, isConverted, previewManifests, submitManifests } from "../cluster/manifests.js";
+import { isAccepted, previewManifests, submitManifests } from "../cluster/manifests.js";
 import { isSecret } from "../cluster/redaction.js";
 import { discover } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
@@ -19,7 +19,7 @@ export function submitPage(scope) {
   const options = { defaultNamespace: scope.namespace || session.namespace || "default", force: false, applySet: "" };
   const waiting = { wait: false, rollbackOnFailure: false };
   let outcome = null;
-  let applyingIn = ""; // the namespace, while the request is open
+  let running = null; // the `namespace` and the `lines` of progress, while the request is open
   let hasAppliedSecret = false;
   const show = (next) => {
     outcome = next;
@@ -35,20 +35,24 @@ export function submitPage(scope) {
     markError(result);
     show({ ...result, isDryRun: true, namespace: namespaceOf(result), prunes: false });
   };
+  const onProgress = (line) => {
+    running.lines.push(line);
+    scope.refresh();
+  };
   const apply = async () => {
     if (!canApply()) return;
     const { text } = editor;
     const { query, prunes, removed, namespace } = outcome;
-    applyingIn = namespace;
+    running = { namespace, lines: [] };
     show(null);
-    const result = await submitManifests(text, { ...query, ...waitingQuery(waiting), prune: prunes });
+    const result = await submitManifests(text, { ...query, ...waitingQuery(waiting), prune: prunes }, onProgress);
     if (result.results?.some((one) => isSecret(one) && !["failed", "skipped"].includes(one.action))) {
       hasAppliedSecret = true;
       draft = "";
     }
     if (result.results?.some(({ kind }) => kind === "CustomResourceDefinition")) await discover().catch(() => {});
     if (editor.text === text) markError(result);
-    applyingIn = "";
+    running = null;
     show({ ...result, isDryRun: false, namespace, removed: prunes ? [] : removed });
   };
   const onEdit = () => {
@@ -75,7 +79,7 @@ export function submitPage(scope) {
     hidden: true,
     onchange: () => load(picker.files).then(() => (picker.value = "")),
   });
-  const canPreview = () => editor.text.trim() && !outcome?.isPending && !applyingIn;
+  const canPreview = () => editor.text.trim() && !outcome?.isPending && !running;
   const canApply = () => outcome?.isDryRun && isAccepted(outcome);
   const onPrune = (prunes) => show({ ...outcome, prunes });
   return [
@@ -99,7 +103,7 @@ export function submitPage(scope) {
       picker,
       muted(`Default namespace: ${options.defaultNamespace}. A Compose project has its own.`),
     ),
-    scope.live(() => (applyingIn ? progress(scope, applyingIn) : outcome && report(outcome, onPrune))),
+    scope.live(() => (running ? progress(running.lines, running.namespace) : outcome && report(outcome, onPrune))),
   ];
 }
 
@@ -126,20 +130,20 @@ async function readText(file) {
   return new TextDecoder(encoding).decode(data);
 }
 
-/** Return the namespace of the release. */
-function namespaceOf({ results = [], query }) {
-  const ofProject = results.find((result) => isConverted(result) && result.namespace);
-  return ofProject?.namespace ?? query.defaultNamespace;
+/** Return the namespace of the release: the default one if an object is in it, and otherwise the objects' first. */
+function namespaceOf({ results = [], query: { defaultNamespace } }) {
+  const namespaces = results.map(({ namespace }) => namespace).filter(Boolean);
+  return namespaces.includes(defaultNamespace) ? defaultNamespace : namespaces.sort()[0];
 }
 
 function report(outcome, onPrune) {
-  const { isPending, error, isDryRun, results, deniedNamespace, namespace, prunes, removed } = outcome;
+  const { isPending, error, isDryRun, results, deniedNamespace, query, prunes, removed } = outcome;
   if (isPending) return loadingState("Sending…");
   const relocation =
     deniedNamespace &&
     callout(
       "busy",
-      `The project goes to the namespace ${namespace}, because you may not deploy to ${deniedNamespace}.`,
+      `The project goes to the namespace ${query.namespace}, because you may not deploy to ${deniedNamespace}.`,
     );
   if (error) return [relocation, requestFailure(error, outcome)];
   const all = count(results.filter(({ document }) => document).length, "object");
@@ -148,7 +152,7 @@ function report(outcome, onPrune) {
     relocation,
     summary(outcome, { ...outcome, success }),
     leftovers(outcome, onPrune),
-    resultCards(prunes ? [...results, ...removed] : results, isDryRun),
+    resultCards(prunes ? [...results, ...removed] : results, { isDryRun, hasDiffs: isDryRun }),
   ];
 }
 

@@ -1,12 +1,12 @@
 // The dialog that returns an application to an earlier release. It carries out only a plan that it has shown.
 
 import { Scope } from "../app/scope.js";
-import { DRY_RUN, addStoredObjects, isAccepted, rollBackTo } from "../cluster/manifests.js";
+import { isAccepted, rollBackTo } from "../cluster/manifests.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
 import { showDialog } from "./dialog.js";
 import { progress, requestFailure, resultCards, summary, waitingFields, waitingQuery } from "./outcome.js";
-import { callout, checkbox, note, select } from "./parts.js";
+import { callout, checkbox, chips, facts, note, select } from "./parts.js";
 import { loadingState } from "./states.js";
 
 /** `current()` returns the application's current release. */
@@ -71,7 +71,7 @@ class Rollback {
     return h(
       "div",
       { class: "field" },
-      h("p", "The application's objects become those of that release. Its data stays as it is, and no hook Job runs."),
+      h("p", "The application's objects become those of that release. Its data stays, and no Job runs."),
       h(
         "div",
         { class: "toolbar" },
@@ -100,24 +100,28 @@ class Rollback {
     const planning = { step: "planning" };
     const basis = this.#current()?.metadata.uid;
     this.#show(planning);
-    const response = await rollBackTo(this.#release, { ...this.#options, ...DRY_RUN });
-    await addStoredObjects(response.results);
+    const response = await rollBackTo(this.#release, { ...this.#options, dryRun: "All" });
     if (this.#state === planning) this.#show({ step: "planned", response, basis, isRepeated });
   }
 
   async #run() {
     if (!this.#mayRun()) return;
     if (this.#state.basis !== this.#current()?.metadata.uid) return this.#plan({ isRepeated: true });
-    this.#show({ step: "running" });
-    const response = await rollBackTo(this.#release, { ...this.#options, ...waitingQuery(this.#waiting) });
+    const lines = [];
+    const onProgress = (line) => {
+      lines.push(line);
+      this.#scope.refresh();
+    };
+    this.#show({ step: "running", lines });
+    const response = await rollBackTo(this.#release, { ...this.#options, ...waitingQuery(this.#waiting) }, onProgress);
     this.#show({ step: "done", response });
   }
 
   #report() {
-    const { step, response, isRepeated } = this.#state;
+    const { step, response, lines, isRepeated } = this.#state;
     const { namespace } = this.#release.metadata;
     if (step === "planning") return loadingState("Planning…");
-    if (step === "running") return progress(this.#scope, namespace);
+    if (step === "running") return progress(lines, namespace);
     const isDryRun = step === "planned";
     if (response.error) return requestFailure(response.error, { isDryRun, namespace });
     const listed = response.results.filter(({ action, warnings }) => action !== "unchanged" || warnings);
@@ -126,8 +130,18 @@ class Rollback {
     return [
       isRepeated && callout("busy", "There has been another release. Check the new plan, and confirm again."),
       summary(response, { isDryRun, namespace, success }),
-      resultCards(listed, isDryRun),
+      isDryRun && imageChanges(this.#current(), this.#release),
+      resultCards(listed, { isDryRun }),
       unchanged > 0 && note(`Unchanged: ${count(unchanged, "object")}.`),
     ];
   }
+}
+
+function imageChanges(current, target) {
+  const before = new Set(current?.spec.images);
+  const after = new Set(target.spec.images);
+  return facts([
+    ["Images now", chips([...before.difference(after)])],
+    ["Images afterwards", chips([...after.difference(before)])],
+  ]);
 }

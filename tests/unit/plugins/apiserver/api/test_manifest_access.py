@@ -7,7 +7,7 @@ import pytest
 from tests.unit.plugins.apiserver.api.test_manifests import NAMESPACE, RBAC, allow, config_map, send
 from windlass.plugin.formats import Conversion
 from windlass.plugin.interfaces.authn import Decision
-from windlass_api.manifests import handler
+from windlass_api.releases import handler
 
 EVE = {"user": "eve", "groups": ()}
 

@@ -222,8 +222,9 @@ class Pruner:
         parent = Identity("", "ConfigMap", self._set.namespace, "")
         if wanted and _contains_any(member, [*wanted, parent]):
             return "these files have objects that would be deleted with it"
-        if self._set.delete_data:
-            return ""
+        protection = removal.why_protected(member)
+        if protection or self._set.delete_data:
+            return protection
         lost = removal.data_lost_with(member, owners_of_data)
         return lost and f"--delete-data deletes it and {lost}"
 

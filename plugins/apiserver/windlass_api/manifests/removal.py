@@ -13,6 +13,8 @@ from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
 
 HOLDS_DATA = "windlass.dev/holds-data"
+KEEPING = {"helm.sh/resource-policy": "keep", "argocd.argoproj.io/sync-options": "Prune=false"}
+"""The annotations that keep an object which has left the files, and the item that each must list."""
 
 
 def is_created_by(member: Member, options: Options) -> bool:
@@ -23,6 +25,15 @@ def is_created_by(member: Member, options: Options) -> bool:
         return labels_of(obj).get(MARK) == mark and was_created(member.identity, obj)
     entries = [entry for entry in applies_to(obj) if entry["manager"] == options.field_manager]
     return PART_OF not in labels_of(obj) and bool(entries) and is_only_author(member.identity, obj, entries[0])
+
+
+def why_protected(member: Member) -> str:
+    """Return which annotation keeps an object that has left the files, or ''."""
+    for annotation, keeping in KEEPING.items():
+        items = annotations_of(member.obj).get(annotation, "").split(",")
+        if keeping.lower() in (item.strip().lower() for item in items):
+            return f"it has {annotation}: {keeping}; `windlass delete` deletes it"
+    return ""
 
 
 def data_lost_with(member: Member, owners_of_data: Collection[str]) -> str:

@@ -18,7 +18,7 @@ from windlass_api.releases.plan import Created
 async def remove(
     subrequests: Subrequests, options: Options, created: Sequence[Created], *, keeps_inputs: bool, dry_run: bool = False
 ) -> list[Result]:
-    """Return a result for each object that still exists. `keeps_inputs` keeps what pods still use."""
+    """Return a result for each existing object. `keeps_inputs` keeps what pods use or annotations protect."""
     members = []
     results = []
     for one in created:
@@ -40,9 +40,14 @@ async def remove(
         result.uid = member.obj["metadata"]["uid"]
         lost = removal.data_lost_with(member, owners_of_data)
         is_input = keeps_inputs and member.identity.group_kind in POD_INPUTS
-        if lost or (is_input and PODS_NEED_IT in await search.users_of(member, except_of=deleted)):
+        if lost:
+            result.hint = f"deleting it would also delete {lost}"
+        elif is_input and PODS_NEED_IT in await search.users_of(member, except_of=deleted):
+            result.hint = "pods still use it"
+        elif keeps_inputs:
+            result.hint = removal.why_protected(member)
+        if result.hint:
             result.action = "kept"
-            result.hint = f"deleting it would also delete {lost}" if lost else "pods still use it"
         else:
             await removal.delete(subrequests, member, result, "pruned", dry_run=dry_run)
             deleted.add(result.uid)

@@ -177,6 +177,7 @@ class Submission:
             raise BadRequestError(f"nothing was changed: every object in {where} is a hook for another event")
         else:
             outcome = await self._confirm(survey, plan)
+            outcome.results += removed  # what a rollback keeps
         is_ready = outcome.release and plan.options.rolls_back_on_failure
         if plan.options.awaits_readiness and outcome.has_succeeded and not is_ready:
             await self._wait(outcome, plan)

@@ -118,6 +118,24 @@ def test_a_hook_for_two_phases_is_applied_in_both(shop, is_left_over):
     assert shop.names("serviceaccounts") == {"default"}
 
 
+@pytest.mark.parametrize(
+    ("annotations", "action"),
+    [
+        ({"helm.sh/resource-policy": "keep"}, "kept"),
+        ({"argocd.argoproj.io/sync-options": "Validate=false, Prune=false"}, "kept"),
+        ({"argocd.argoproj.io/sync-options": "PruneLast=true"}, "pruned"),
+    ],
+)
+def test_an_annotation_keeps_an_object_from_pruning_and_rollbacks(shop, annotations, action):
+    key = declare("v1", "Secret", "key", annotations)
+    shop.release(settings("a"))
+    shop.release(settings("a"), key)
+    assert actions(shop.roll_back(1))["key"] == action
+    shop.release(settings("a"), key)
+    assert shop.release(settings("a"), prune=True)["key"] == action
+    assert ("key" in shop.names("secrets")) == (action == "kept")
+
+
 def test_a_hook_that_deletes_itself_at_once_is_seen_to_succeed(shop):
     migration = hook(1)
     migration["spec"]["ttlSecondsAfterFinished"] = 0

@@ -242,7 +242,7 @@ class Submission:
 
     async def _completed(self, outcome: Outcome) -> Outcome:
         outcome.includes_objects = self._options.include_object
-        failed = [result for result in outcome.results if result.error and result.manifest.document]
+        failed = [result for result in outcome.results if _may_have_hint(result)]
         if failed:
             from windlass_api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it
 
@@ -257,6 +257,12 @@ async def _checking[T](work: Awaitable[T]) -> T:
             return await work
     except TimeoutError:
         raise RequestTimeoutError("nothing was changed, because checking the objects ran out of time") from None
+
+
+def _may_have_hint(result: Result) -> bool:
+    """Include the conflicts of a rollback, whose objects are in no file."""
+    is_conflict = isinstance(result.error, ConflictError) and result.resource != RELEASES and not result.hint
+    return result.error is not None and (is_conflict or bool(result.manifest.document))
 
 
 def _has_more_objects(earlier: Plan, plan: Plan) -> bool:

@@ -88,3 +88,11 @@ def test_the_history_shows_whether_a_release_became_ready(shop):
     shop.release(server(3, is_broken=True), release=ReleaseOptions(records_readiness=True, timeout_seconds=0))
     shop.user.wait("releases", "shop.2", lambda record: record["status"]["phase"] == "Applied")
     shop.user.wait("releases", "shop.3", lambda record: record["status"]["phase"] == "Failed")
+
+
+def test_a_conflict_names_its_remedy(shop):
+    shop.release(settings("a"))
+    shop.release(settings("b"))
+    shop.user.cluster.patch("configmaps", "settings", {"data": {"MODE": "by-hand"}}, shop.user.namespace)
+    assert "--force-conflicts" in shop.roll_back(1)[0].hint
+    assert actions(shop.roll_back(1, force=True)) == {"settings": "configured"}

@@ -1,6 +1,6 @@
 """Decide which workloads must restart because their ConfigMaps or Secrets change. Pure.
 
-A restart increments an annotation of the pod template. A hash of the settings would let everyone who can read the
+A restart raises an annotation of the pod template. A hash of the settings would let everyone who can read the
 workload guess a Secret, and adding one to running workloads would restart them.
 """
 
@@ -103,9 +103,13 @@ def kept_revision(stored: Obj, field_manager: str) -> str:
 
 
 def next_revision(stored: Obj) -> str:
-    """Return the annotation that restarts a workload's pods."""
+    """Return the annotation that restarts a workload's pods.
+
+    It follows the generation, so that it never repeats that of an undone release, whose pods may still run.
+    """
     current = _revision(stored)
-    return str(int(current) + 1) if current.isdecimal() and len(current) < 10 else "1"
+    following = int(current) + 1 if current.isdecimal() and len(current) < 10 else 1
+    return str(max(following, stored["metadata"]["generation"]))
 
 
 def _revision(stored: Obj) -> str:

@@ -9,9 +9,9 @@ from windlass.backoff import doubled
 from windlass.client.messages import path_of
 from windlass.client.rollout import RolloutError
 from windlass.client.rollout.progress import progress_of
-from windlass.clock import parse_rfc3339
+from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import ApiError
-from windlass_api.manifests import jobs, removal
+from windlass_api.manifests import jobs, removal, settings
 from windlass_api.manifests.applier import Applier
 from windlass_api.manifests.dry_run import DryRun
 from windlass_api.manifests.members import Member
@@ -19,7 +19,7 @@ from windlass_api.manifests.ownership import Ownership
 from windlass_api.manifests.pruning import Pruner
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
-from windlass_api.releases import readiness, removing, undoing
+from windlass_api.releases import readiness, removing, restoring_settings, undoing
 from windlass_api.releases.journal import Journal
 from windlass_api.releases.kinds import Phase
 from windlass_api.releases.plan import Created, Plan, Step
@@ -196,14 +196,13 @@ class Release:
         await self._delete_hooks(hooks)
 
     async def _undo(self) -> None:
-        """Revert the changed objects in the reverse order, then delete the new ones. Hooks and Jobs stay."""
+        """Revert the changed objects, then delete the new ones. Hooks and Jobs stay."""
         plan = self.plan
         self.report("undoing the release")
         indexes = dict.fromkeys(index for step in plan.steps for index in step.writes if index in self._written)
         undoable = [index for index in reversed(indexes) if self._is_undoable(plan.results[index])]
         changed = [index for index in undoable if plan.changes[index].before != {}]
-        for index in changed:
-            await self._revert(index)
+        await self._revert_all(changed)
         await undoing.replace_stuck_pods(self._subrequests, self._pick(changed), self._clock)
         new = self._pick([index for index in undoable if plan.changes[index].before == {}])
         empty = await self._remove_new(new)
@@ -211,6 +210,26 @@ class Release:
         message = "\n".join([self.journal.record["status"]["message"], *(f"not undone: {line}" for line in left)])
         await self.journal.save(phase=Phase.UNDONE, message=message)
         await self._delete_empty(empty)  # last, because the record may be in one of the namespaces
+
+    async def _revert_all(self, indexes: Sequence[int]) -> None:
+        """Revert settings first, because a reverted workload starts pods at once."""
+        plan = self.plan
+        exposure = restoring_settings.Exposure(self._subrequests, self._started)
+        inputs = [index for index in indexes if plan.results[index].identity.group_kind in settings.SETTINGS]
+        for index in inputs:
+            await exposure.add(plan.results[index], plan.changes[index])
+            await self._revert(index)
+        reached = [
+            result
+            for index, result in enumerate(plan.results)
+            if await exposure.has_reached(result, plan.changes.get(index))
+        ]
+        for index in indexes:
+            if plan.results[index].identity.group_kind not in settings.SETTINGS:
+                await self._revert(index)
+        for result in reached:
+            restart = partial(restoring_settings.restart, self._subrequests, result, rfc3339(self._clock.now()))
+            await self._attempt(Result(result.manifest), restart)
 
     def _is_undoable(self, result: Result) -> bool:
         has_run = result.runs_as_hook or result.identity.group_kind == "Job.batch"

@@ -1,8 +1,21 @@
 """A release that is rejected midway, or that fails with `rollbackOnFailure`, leaves the cluster as it was."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
-from tests.unit.plugins.apiserver.releases.conftest import actions, claim, declare, reads, secret, server, settings
+import pytest
+
+from tests.support.waiting import wait_until
+from tests.unit.plugins.apiserver.releases.conftest import (
+    actions,
+    claim,
+    declare,
+    hook,
+    reads,
+    secret,
+    server,
+    settings,
+)
 from windlass.client.manifests import ReleaseOptions
 
 FAIL_AT_ONCE = ReleaseOptions(rolls_back_on_failure=True, timeout_seconds=0)
@@ -113,3 +126,34 @@ def test_the_command_reports_the_undo(shop, tmp_path):
     done = shop.user("apply --wait --rollback-on-failure --timeout 1s -f", path)
     assert (done.code, done.rows[-1], shop.image()) == (1, ["deployment.apps/web", "undone"], "shop:1")
     assert "the release was undone: timed out" in done.err
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+def test_an_undo_restarts_the_pods_that_have_read_its_settings(shop, kind):
+    plural = f"{kind.lower()}s"
+    servers = [server(1, name, kind, **reads()) for name in ("early", "late")]
+    shop.release(settings("a"), *servers, server(1, "unrelated", kind), release=WAIT)
+    migration = hook(2, seconds=600, **reads())
+    with ThreadPoolExecutor() as pool:
+        release = pool.submit(shop.apply, settings("b"), *servers, server(1, "unrelated", kind), migration)
+        wait_until(lambda: shop.names("jobs"))
+        for name in shop.names("pods"):
+            if name.startswith(("late", "unrelated")):
+                shop.user.ok("delete pod --now", name)
+        shop.user.ok(f"rollout status {plural}/late")
+        shop.user.cluster.patch("jobs", "migrate", {"spec": {"activeDeadlineSeconds": 0}}, shop.user.namespace)
+        assert release.result()[-1].error
+    restarted = {name for name in shop.names(plural) if "annotations" in shop.template(name, plural)["metadata"]}
+    assert (restarted, shop.phases()) == ({"late"}, ["Ready", "Undone"])
+    assert set(shop.release(settings("a"), *servers).values()) == {"unchanged"}
+
+
+def test_a_restart_never_reuses_the_pods_of_an_undone_release(shop):
+    web = server(1, **reads())
+    shop.release(settings("a"), web, release=WAIT)
+    undone = shop.apply(
+        settings("b"), web, server(1, "other", is_broken=True), release=FAIL_AT_ONCE, include_object=True
+    )
+    template = next(result.object["spec"]["template"] for result in undone if result.name == "web")
+    shop.release(settings("c"), web)
+    assert shop.template()["metadata"]["annotations"] != template["metadata"]["annotations"]

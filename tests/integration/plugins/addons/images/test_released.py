@@ -10,6 +10,7 @@ from tests.integration.plugins.addons.images.test_collection import BUILT, after
 from tests.integration.plugins.addons.images.test_registry import call
 from tests.support.pushed import image_of
 from windlass import NotFoundError
+from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.clock import rfc3339
 from windlass.testing.clock import FakeClock
 from windlass_images.pushing import push_image
@@ -55,6 +56,19 @@ async def test_a_release_keeps_its_images_until_it_is_dropped(plane, admin, name
     releases.clear()
     await collect(plane, 200)
     assert await remaining(admin, namespace) == set()
+
+
+async def test_an_apply_protects_the_image_of_the_release_before(plane, admin, namespace, tmp_path):
+    for name in ("first", "second", "unused"):
+        pushed = await push_image(admin, namespace, name, image_of(tmp_path, name))
+        template = {"metadata": {"labels": {"app": "web"}}}
+        template["spec"] = {"containers": [{"name": "main", "image": pushed.reference}]}
+        spec = {"selector": {"matchLabels": {"app": "web"}}, "template": template}
+        deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec}
+        if name != "unused":  # no controller runs, so no ReplicaSet names the first image
+            await apply_manifests(admin, json.dumps(deployment), namespace=namespace, apply_set=ApplySet("shop"))
+    await collect(plane)
+    assert await remaining(admin, namespace) == {"first", "second"}
 
 
 async def test_a_release_keeps_the_image_that_its_tag_had(plane, admin, namespace, tmp_path, releases):

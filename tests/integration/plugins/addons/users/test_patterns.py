@@ -146,6 +146,7 @@ def test_one_apply_creates_a_guarded_namespace_and_its_objects(cluster, ci, opti
     again = ci.windlass(line)
     assert again.count("unchanged") == 3, again
     assert "arning" not in again
+    assert len(cluster.list("releases", ci.first)) + len(cluster.list("releases", ci.name)) == 1
 
     metadata = cluster.get("namespaces", ci.first)["metadata"]
     assert metadata["labels"].items() >= {ENFORCE: "baseline", HAS_USERS: "true", MEMBER: "true"}.items()
@@ -154,6 +155,18 @@ def test_one_apply_creates_a_guarded_namespace_and_its_objects(cluster, ci, opti
     assert cluster.get("resourcequotas", QUOTA, ci.first)["status"]["used"]["requests.memory"] == "32Mi"
     ci.windlass(f"delete namespace {ci.first}")
     assert ci.first not in active(cluster)
+
+
+def test_a_rejected_object_leaves_a_new_namespace_empty(cluster, ci):
+    ci.add()
+    application = APPLICATION.replace("NAME", ci.first)
+    Path("app.yaml").write_text(application.replace("image: web", "image: web, securityContext: {privileged: true}"))
+    result = run_windlass(["apply", "-f", "app.yaml", "--kubeconfig", ci.kubeconfig])
+    assert (result.exit_code, "violates PodSecurity" in result.output) == (1, True), result.output
+    assert cluster.list("configmaps", ci.first) == []
+    Path("app.yaml").write_text(application)
+    ci.windlass("apply -f app.yaml")
+    assert cluster.get("pods", "web", ci.first)
 
 
 def test_compose_deploys_to_a_new_namespace(cluster, ci, monkeypatch):

@@ -33,6 +33,7 @@ nav:
       - manifests/ingress.md
       - manifests/dns.md
       - manifests/gateway_api.md
+      - manifests/ci.md
       - manifests/scheduling.md
       - manifests/addons.md
       - manifests/limits.md

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.cluster import Cluster
 from tests.support.executor_cluster import worker_base
-from tests.support.manual import Shell
+from tests.support.manual import Shell, sections
 from tests.support.registries import PASSWORD, USER, docker_registry, packed
 from tests.support.saved_images import Saved
 from windlass.testing.dockerd import PrivateDockerd, busybox_layer
@@ -73,6 +73,13 @@ def test_concepts(shell):
 def test_images(shell):
     shell.follow_example("manifests/images.md")
     shell.follow("manifests/images.md", "Promoting an image")
+
+
+def test_ci(shell):
+    shell.replacements = {"users add preview": "users add preview --server https://127.0.0.1:6443"}
+    shell.follow_example("manifests/ci.md")
+    for heading in list(sections("manifests/ci.md"))[1:]:
+        shell.follow("manifests/ci.md", heading)
 
 
 def test_manifests(shell):

@@ -13,6 +13,7 @@ from tests.support.csi_driver import CsiTestDriver
 from tests.support.manual import Shell
 from tests.support.pebble import run_pebble
 from tests.support.remote_storage import cleaned_up, mounted_share
+from tests.support.waiting import wait_until
 from windlass.testing.netns import private_network
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.busybox]
@@ -151,6 +152,9 @@ def test_access_control(shell):
     shell.replacements |= failing("windlass get secrets -n kube-system --kubeconfig ann.kubeconfig")
     shell.follow_example("operate/access_control.md")
     shell.follow("operate/access_control.md", "Let a CI job create namespaces")
+    namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: pr-12, annotations: {windlass.dev/ttl: 1s}}}"
+    shell.run(f"windlass apply -f - --kubeconfig ci.kubeconfig <<< '{namespace}'")
+    wait_until(lambda: "pr-12" not in shell.run("windlass get namespaces"), timeout=120, interval=2)
     shell.follow("operate/access_control.md", "Replace a lost or expired kubeconfig")
     shell.follow("operate/access_control.md", "Remove a user")
 

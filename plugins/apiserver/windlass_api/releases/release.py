@@ -41,6 +41,8 @@ class Release:
         self.plan = plan
         self.journal = journal
         self.extra_results: list[Result] = []
+        self.failure = str(journal.record["status"].get("message", ""))
+        """Why the release has failed. Unlike the record, it has the lines of the pods' logs."""
         self.report: readiness.Report = lambda _line: None
         self._clock = services.clock
         self._ownership = ownership
@@ -85,7 +87,7 @@ class Release:
         try:
             await self._wait(readiness.lasting(self.plan.results))
         except RolloutError as error:
-            await self.journal.save(phase=Phase.FAILED, message=error)
+            await self.journal.save(phase=Phase.FAILED, message=_without_logs(str(error)))
         else:
             await self.journal.save(phase=Phase.READY)
 
@@ -178,7 +180,8 @@ class Release:
             self.plan.results[index].hint = ""
         if any(result.runs_as_hook for result in self._pick(step.awaits)):
             await self._clean_up_after_hook(step)
-        await self.journal.save(phase=Phase.UNDOING if undoes else Phase.FAILED, message=failure)
+        self.failure = str(failure)
+        await self.journal.save(phase=Phase.UNDOING if undoes else Phase.FAILED, message=_without_logs(self.failure))
 
     async def _clean_up_after_hook(self, step: Step) -> None:
         """Delete the hook if it has failed and asks for that, and those before it that have succeeded."""
@@ -207,8 +210,8 @@ class Release:
         new = self._pick([index for index in undoable if plan.changes[index].before == {}])
         empty = await self._remove_new(new)
         left = [f"{result.label}: {result.hint}" for result in self._pick(undoable) if result.action == "kept"]
-        message = "\n".join([self.journal.record["status"]["message"], *(f"not undone: {line}" for line in left)])
-        await self.journal.save(phase=Phase.UNDONE, message=message)
+        self.failure = "\n".join([self.failure, *(f"not undone: {line}" for line in left)])
+        await self.journal.save(phase=Phase.UNDONE, message=_without_logs(self.failure))
         await self._delete_empty(empty)  # last, because the record may be in one of the namespaces
 
     async def _revert_all(self, indexes: Sequence[int]) -> None:
@@ -286,6 +289,11 @@ class Release:
                 async with asyncio.timeout(DELETION_SECONDS):
                     while await self._subrequests.get(member.path):  # noqa: ASYNC110 - until it raises 404
                         await asyncio.sleep(undoing.POLL_SECONDS)
+
+
+def _without_logs(message: str) -> str:
+    """Leave out a diagnosis's evidence. A reader of the record may lack access to the logs."""
+    return "\n".join(line for line in message.splitlines() if not line.lstrip().startswith("| "))
 
 
 def _is_temporary(error: ApiError | None) -> bool:

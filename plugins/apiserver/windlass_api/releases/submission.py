@@ -217,7 +217,7 @@ class Submission:
         outcome = Outcome([*plan.results, *release.extra_results], record["metadata"]["name"])
         if release.journal.phase not in SUCCESSFUL:
             what = "was undone" if release.journal.phase is Phase.UNDONE else "has failed, and its changes stay"
-            outcome.fail(survey.application.namespace, f"the release {what}: {record['status']['message']}")
+            outcome.fail(survey.application.namespace, f"the release {what}: {release.failure}")
         return outcome
 
     async def _confirm(self, survey: _Survey, plan: Plan) -> Outcome:

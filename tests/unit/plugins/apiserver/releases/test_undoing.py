@@ -157,3 +157,16 @@ def test_a_restart_never_reuses_the_pods_of_an_undone_release(shop):
     template = next(result.object["spec"]["template"] for result in undone if result.name == "web")
     shop.release(settings("c"), web)
     assert shop.template()["metadata"]["annotations"] != template["metadata"]["annotations"]
+
+
+def test_only_the_caller_sees_the_log_of_a_failure(shop, monkeypatch):
+    problem = {"object": {"kind": "Pod", "name": "web"}, "reason": "Crashed", "severity": "error", "graceSeconds": 0}
+    problem |= {"cause": "It has crashed.", "evidence": ["password=hunter2"], "fix": "Read its log."}
+
+    async def diagnose(*_arguments):
+        return {"problems": [problem], "pending": []}
+
+    monkeypatch.setattr("windlass.client.rollout.diagnosis.Diagnoser.diagnose", diagnose)
+    assert "hunter2" in str(shop.apply(server(1, is_broken=True), release=FAIL_AT_ONCE)[-1].error)
+    recorded = shop.user.get("releases", "shop.1")["status"]["message"]
+    assert ("It has crashed." in recorded, "hunter2" in recorded) == (True, False)

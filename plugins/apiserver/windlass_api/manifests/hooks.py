@@ -1,6 +1,7 @@
 """When an object is applied, according to the annotations of Helm and of Argo CD. Pure.
 
-As in Argo CD, its own annotation takes precedence. The objects have not been validated yet.
+A hook with both annotations follows Helm's: they come from a chart, whose Argo CD events are only an approximation.
+The objects have not been validated yet.
 """
 
 from collections.abc import Sequence
@@ -50,14 +51,15 @@ class Timing:
     def of(cls, manifest: Manifest) -> Self:
         """Read the annotations. Raises 400 for a value that would put a hook in the wrong place."""
         obj = manifest.obj
-        annotation = ARGO_HOOK if _words(obj, ARGO_HOOK) else HELM_HOOK
+        annotation = HELM_HOOK if _words(obj, HELM_HOOK) else ARGO_HOOK
         events = tuple(event for event in _words(obj, annotation) if event != "crd-install")  # Helm 2's CRDs
         for event in events:
             if event not in OTHER_EVENTS and event not in _INSTALL_EVENTS and event not in _UPGRADE_EVENTS:
                 location = manifest.locate(f"metadata.annotations.{annotation}")
                 raise BadRequestError(f"{location}: {annotation} has the unknown event {event[:100]!r}")
         policies = {word.replace("-", "") for name in DELETE_POLICIES for word in _words(obj, name)}
-        order = _number(manifest, WEIGHT if events and not _words(obj, WAVE) else WAVE)
+        has_weight = bool(events and _words(obj, WEIGHT)) and (annotation == HELM_HOOK or not _words(obj, WAVE))
+        order = _number(manifest, WEIGHT if has_weight else WAVE)
         return cls(events, order, "hooksucceeded" in policies, "hookfailed" in policies)
 
     def phases(self, *, is_install: bool) -> list[Phase]:

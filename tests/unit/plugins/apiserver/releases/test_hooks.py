@@ -79,6 +79,12 @@ def test_hooks_are_ordered_by_phase_then_weight_then_name(shop):
     assert completion_order(shop, *hooks, weighted("z", "-1"), server(1)) == ["z", "a", "b", "c", "last"]
 
 
+def test_a_hook_with_both_annotations_runs_where_helm_would_run_it(shop):
+    both = {ARGO: "Sync", WAVE: "5", "helm.sh/hook-weight": "-1"}
+    assert shop.release(server(1), hook(1, "upgrade", "pre-upgrade", both))["upgrade"] == "skipped"
+    assert completion_order(shop, server(2), hook(2), hook(2, "upgrade", "pre-upgrade", both)) == ["upgrade", "migrate"]
+
+
 def test_a_wave_starts_when_the_one_before_it_is_ready(shop):
     database = server(1, "db", annotations={WAVE: "-2"}, is_broken=True)
     migration = job(1, annotations={ARGO: "Sync", WAVE: "-1"})

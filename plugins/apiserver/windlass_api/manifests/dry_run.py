@@ -16,7 +16,7 @@ from windlass.apimachinery.status import invalid
 from windlass.apimachinery.types import Obj
 from windlass.client.client import JSON
 from windlass.client.messages import HttpRequest
-from windlass.errors import ApiError, FieldError, ForbiddenError
+from windlass.errors import ApiError, FieldError, ForbiddenError, NotFoundError
 from windlass.registry.kind_sources import KindSources
 from windlass_api.manifests import jobs
 from windlass_api.manifests.applier import Applier
@@ -45,7 +45,7 @@ _RULES = frozenset(
     }
 )
 """Kinds that decide whether admission accepts other objects."""
-_ENABLING = PREREQUISITES | _RULES | {"Service"}
+_ENABLING = PREREQUISITES | _RULES
 
 
 class DryRun:
@@ -55,8 +55,8 @@ class DryRun:
         self._subrequests = subrequests
         self._applier = applier
         self._sources = sources
-        self._enabling: list[Result] = []
-        """The changed objects that may make a later one acceptable."""
+        self._enabling: dict[str, list[Result]] = {}
+        """The changed objects that may make a later one acceptable, by the namespace for which they do, or ''."""
         self._definitions: dict[tuple[str, str], Result] = {}
         """The CRDs, by the apiVersion and kind of what they serve."""
 
@@ -67,8 +67,9 @@ class DryRun:
                 await self.check_alone(result)
             except ApiError as error:
                 await self._check_with_earlier(result, error)
-            if result.action != "unchanged" and result.manifest.kind in _ENABLING:
-                self._enabling.append(result)
+            if _is_enabling(result):
+                namespace = result.manifest.name if result.manifest.kind == "Namespace" else result.namespace
+                self._enabling.setdefault(namespace, []).append(result)
             self._definitions |= dict.fromkeys(defined_types(result.applied or {}), result)
 
     async def check_alone(self, result: Result) -> None:
@@ -100,13 +101,22 @@ class DryRun:
             await self._check_custom_resource(result, definition)
             result.needs = [definition]
         else:
-            result.needs = [earlier for earlier in self._enabling if _may_resolve(earlier, result, error)]
+            result.needs = [
+                earlier for earlier in self._candidates(result, error) if _may_resolve(earlier, result, error)
+            ]
         if not result.needs:
             raise error
         result.is_deferred = True
         result.action = "configured" if result.before else "created"
         result.applied = result.placed_object(is_new=True)
         result.warnings.append(partial_check_warning(result.needs[0].manifest))
+
+    def _candidates(self, result: Result, error: ApiError) -> list[Result]:
+        """Return the earlier objects that apply to an object's namespace. All of a new one's objects come here."""
+        local = self._enabling.get(result.namespace, []) if result.namespace else []
+        if isinstance(error, NotFoundError) and local and reports_absence(error, local[0].manifest):
+            return local[:1]
+        return [*local, *self._enabling.get("", ())]
 
     async def _check_custom_resource(self, result: Result, definition: Result) -> None:
         """Authorize and validate an object against a CRD that is not stored."""
@@ -137,15 +147,18 @@ def _version(obj: Obj) -> str | None:
     return version
 
 
+def _is_enabling(result: Result) -> bool:
+    if result.manifest.kind == "Service":
+        return result.action == "configured"
+    return result.action != "unchanged" and result.manifest.kind in _ENABLING
+
+
 def _may_resolve(earlier: Result, result: Result, error: ApiError) -> bool:
     """Return whether storing a changed object may end the error of a later one."""
     kind = earlier.manifest.kind
-    namespace = earlier.manifest.name if kind == "Namespace" else earlier.namespace
-    if namespace not in ("", result.namespace):
-        return False
     is_changed = earlier.action == "configured"
     if kind == "Service":  # it may give up a port or an address
-        return is_changed and result.manifest.kind == "Service" and "already allocated" in error.message
+        return result.manifest.kind == "Service" and "already allocated" in error.message
     if not is_changed and reports_absence(error, earlier.manifest):
         return True
     if isinstance(error, ForbiddenError):

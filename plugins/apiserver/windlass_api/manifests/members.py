@@ -1,9 +1,10 @@
 """Find the members of an ApplySet, and what depends on them, with the caller's permissions."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
+from windlass.aio.fairness import each
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import PODS, REPLICASETS
@@ -25,6 +26,8 @@ DATA_KINDS = {
 POD_INPUTS = ("ConfigMap", "Secret", "ServiceAccount")
 PODS_NEED_IT = "pods"
 HISTORY_NEEDS_IT = "history"
+OBJECT_COST = 10
+"""The microseconds that a pass over the objects spends on each."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +42,14 @@ class Member:
     def path(self) -> str:
         """The object's URL path."""
         return path_of(self.resource, self.identity.namespace, self.identity.name)
+
+
+@dataclass(frozen=True, slots=True)
+class _User:
+    """A pod or a ReplicaSet. `lineage` has its UID and those of its owners, also the indirect ones."""
+
+    need: str
+    lineage: set[str]
 
 
 def inputs_of(pod_spec: ObjView) -> set[tuple[str, str]]:
@@ -61,7 +72,7 @@ class MemberSearch:
         self._namespaces = namespaces
         self._resources: dict[str, tuple[str, Resource]] = {}
         """Each kind and its resource, by `Kind.group`."""
-        self._workloads: dict[str, list[tuple[str, Obj]]] = {}
+        self._users: dict[str, dict[tuple[str, str], list[_User]]] = {}
 
     async def find(self, selector: str) -> list[Member]:
         """Return the objects that match a label selector. Raises ApiError."""
@@ -115,21 +126,10 @@ class MemberSearch:
         `PODS_NEED_IT` stands for pods and the ReplicaSets that create them, and `HISTORY_NEEDS_IT` for other ones.
         """
         namespace = member.identity.namespace
-        if namespace not in self._workloads:
-            self._workloads[namespace] = await self._list_workloads(namespace)
-        ignored = set(except_of)
-        kinds = set()
-        for kind, obj in self._workloads[namespace]:
-            metadata = obj["metadata"]
-            owners = {reference["uid"] for reference in metadata.get("ownerReferences") or ()}
-            has_exited = obj.get("status", {}).get("phase") in ("Succeeded", "Failed")
-            if metadata["uid"] in ignored or owners & ignored or has_exited:
-                ignored.add(metadata["uid"])
-                continue
-            pod = obj if kind == "Pod" else obj["spec"]["template"]
-            if (member.identity.kind, member.identity.name) in inputs_of(pod["spec"]):
-                kinds.add(PODS_NEED_IT if obj["spec"].get("replicas", 1) else HISTORY_NEEDS_IT)
-        return kinds
+        if namespace not in self._users:
+            self._users[namespace] = await _users_by_input(await self._list_workloads(namespace))
+        users = self._users[namespace].get((member.identity.kind, member.identity.name), ())
+        return {user.need for user in users if user.lineage.isdisjoint(except_of)}
 
     async def _list_workloads(self, namespace: str) -> list[tuple[str, Obj]]:
         """Return the ReplicaSets, then the pods, so that an owner comes before its dependents."""
@@ -182,3 +182,22 @@ class MemberSearch:
                     resource = Resource(group, version, entry["name"], entry["namespaced"])
                     group_kind = Identity(group, entry["kind"], "", "").group_kind
                     self._resources.setdefault(group_kind, (entry["kind"], resource))
+
+
+async def _users_by_input(workloads: Sequence[tuple[str, Obj]]) -> dict[tuple[str, str], list[_User]]:
+    """Index the ReplicaSets and the pods that have not exited by the kind and the name of what they need."""
+    users: dict[tuple[str, str], list[_User]] = {}
+    lineages: dict[str, set[str]] = {}
+    async for kind, obj in each(workloads, OBJECT_COST):
+        if obj.get("status", {}).get("phase") in ("Succeeded", "Failed"):
+            continue
+        metadata = obj["metadata"]
+        lineage = {metadata["uid"]}
+        for reference in metadata.get("ownerReferences") or ():
+            lineage |= lineages.get(reference["uid"], {reference["uid"]})
+        lineages[metadata["uid"]] = lineage
+        user = _User(PODS_NEED_IT if obj["spec"].get("replicas", 1) else HISTORY_NEEDS_IT, lineage)
+        pod = obj if kind == "Pod" else obj["spec"]["template"]
+        for needed in inputs_of(pod["spec"]):
+            users.setdefault(needed, []).append(user)
+    return users

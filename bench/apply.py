@@ -3,6 +3,8 @@
 Prints a Markdown table of medians, in seconds. A third each of the objects are Deployments without replicas, Services
 and ConfigMaps, and a changed apply changes all of them. Both commands use one API server, over SQLite. It has no
 manager, so all of its time is for the command. Another checkout has a server of its own.
+Ratios are to the first row of each kind of apply. Only new objects are given to kubectl's client-side apply, which
+spends most of an update on parsing OpenAPI documents.
 Targets: a new apply takes at most 1.5 times kubectl's time, and an unchanged one no more than in the other checkout.
 """
 
@@ -30,7 +32,8 @@ class Side:
     name: str
     command: list
     server: Process
-    prunes: bool = False
+    options: tuple = ()
+    measures_updates: bool = True
 
     def apply(self, text, namespace):
         """Return the CPU seconds of the command and of the server."""
@@ -39,9 +42,7 @@ class Side:
         path.write_text(text)
         environment = os.environ | {"KUBECONFIG": str(home / "admin.kubeconfig"), "KUBECACHEDIR": str(home / "cache")}
         environment.pop("PYTHONDONTWRITEBYTECODE", None)
-        command = [*self.command, "apply", "-n", namespace, "-f", path]
-        if self.prunes:
-            command += ["--prune", "--applyset", "bench"]
+        command = [*self.command, "apply", "-n", namespace, "-f", path, *self.options]
         server_before = self.server.cpu_seconds()
         before = children_seconds()
         done = subprocess.run(command, cwd=home, env=environment, capture_output=True, text=True, check=False)
@@ -54,12 +55,14 @@ class Side:
         existing = f"bench-{next(numbers)}"
         new = f"bench-{next(numbers)}"
         Side(self.name, self.command, self.server).apply(NAMESPACE.format(name=existing), "default")
-        return {
+        times = {
             "new": self.apply(bundle(size, version=1), existing),
             "new, with its namespace": self.apply(NAMESPACE.format(name=new) + bundle(size, version=1), new),
-            "unchanged": self.apply(bundle(size, version=1), existing),
-            "changed": self.apply(bundle(size, version=2), existing),
         }
+        if self.measures_updates:
+            times["unchanged"] = self.apply(bundle(size, version=1), existing)
+            times["changed"] = self.apply(bundle(size, version=2), existing)
+        return times
 
 
 def children_seconds():
@@ -76,8 +79,11 @@ def start_sides(stack, checkout):
     for name, program in programs.items():
         server, _, _ = stack.enter_context(api_server("sqlite", program))
         sides.append(Side(name, list(program), server))
-        sides.append(Side(f"{name} `--prune`", list(program), server, prunes=True))
-    return [Side("kubectl", [control_planes.find_program("kubectl")], sides[0].server), *sides]
+        sides.append(Side(f"{name} `--prune`", list(program), server, ("--prune", "--applyset=bench")))
+    kubectl = [control_planes.find_program("kubectl")]
+    client_side = Side("kubectl", kubectl, sides[0].server, measures_updates=False)
+    server_side = Side("kubectl `--server-side`", kubectl, sides[0].server, ("--server-side",))
+    return [client_side, server_side, *sides]
 
 
 def compare(sides, size):
@@ -90,8 +96,9 @@ def compare(sides, size):
                 samples[case][side.name].append(seconds)
     for case, by_side in samples.items():
         medians = {name: list(map(statistics.median, zip(*runs, strict=True))) for name, runs in by_side.items()}
+        reference = sum(next(iter(medians.values())))
         for name, (command, server) in medians.items():
-            ratio = (command + server) / sum(medians["kubectl"])
+            ratio = (command + server) / reference
             print(f"| {size:,} | {case} | {name} | {command:.2f} | {server:.2f} | {ratio:.2f} |", flush=True)
 
 

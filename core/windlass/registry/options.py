@@ -10,6 +10,7 @@ from windlass.apimachinery.apply.applying import Operands
 from windlass.apimachinery.decoding.nulls import drop_nulls
 from windlass.apimachinery.field_errors import invalid, not_supported
 from windlass.apimachinery.scheme import KindDefinition
+from windlass.apimachinery.types import Obj
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.errors import invalid_option
@@ -36,7 +37,8 @@ class RequestContext:
     apply takes fields from their owners. `authorize_create` raises when the caller may not create what it updates or
     applies.
     `large`: the body or the stored object is large, so the steps of the write are offloaded. `before_merge`: replaces
-    the operands of each attempt of an apply. It must not modify them, and may raise ApiError.
+    the operands of each attempt of an apply. It must not modify them, and may raise ApiError. `labels_if_new`: returns
+    further labels for an object that is being created and has its UID. They have no field manager.
     """
 
     user: UserInfo
@@ -49,6 +51,7 @@ class RequestContext:
     authorize_create: Callable[[], None] | None = None
     large: bool = False
     before_merge: Callable[[KindDefinition, Operands], Operands] | None = None
+    labels_if_new: Callable[[Obj], dict[str, str]] | None = None
 
 
 @dataclass(slots=True)

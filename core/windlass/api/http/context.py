@@ -17,6 +17,8 @@ PARENT = "windlass.parent"
 """ASGI scope key of the context of the request that issued a subrequest. Nothing sent over the network can set it."""
 BEFORE_MERGE = "windlass.before_merge"
 """ASGI scope key with which a subrequest sets `RequestContext.before_merge`."""
+LABELS_IF_NEW = "windlass.labels_if_new"
+"""ASGI scope key with which a subrequest sets `RequestContext.labels_if_new`."""
 
 
 class ApiContext(falcon.Context):

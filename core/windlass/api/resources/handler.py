@@ -17,7 +17,7 @@ import falcon.asgi
 from windlass.aio import SharedTimeout, yield_to_loop
 from windlass.api.config import ApiConfig
 from windlass.api.http.body import parse, read_body, read_bytes, read_optional
-from windlass.api.http.context import BEFORE_MERGE
+from windlass.api.http.context import BEFORE_MERGE, LABELS_IF_NEW
 from windlass.api.http.errors import NOT_ALLOWED, method_not_allowed
 from windlass.api.http.field_manager import check_patch_options, manager_of, options_type
 from windlass.api.http.negotiation import media_type_of, negotiate
@@ -263,6 +263,7 @@ class ResourceHandler:
         if applies:
             context.authorize_create = lambda: self._authorize_create(request)
             context.before_merge = request.context.scope.get(BEFORE_MERGE)
+            context.labels_if_new = request.context.scope.get(LABELS_IF_NEW)
         raw = await read_bytes(request)
         if not raw.strip():
             raise BadRequestError("the request body is empty")

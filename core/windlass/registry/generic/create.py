@@ -34,6 +34,9 @@ async def create(
     obj, errors = await decode_whole(backend, target.kind, body, context)
     await offload(_prepare, backend, context, target, obj, errors, when=large)
     new = await offload(_default, target, obj, recorder or update_recorder(backend, context, target), when=large)
+    labels = context.labels_if_new and context.labels_if_new(obj)
+    if labels:
+        obj["metadata"]["labels"] = obj["metadata"].get("labels", {}) | labels
     name_was_generated = not (target.name or (body.value.get("metadata") or {}).get("name"))
     target = Target(target.kind, target.namespace, obj["metadata"].get("name", ""))
     await yield_to_loop()

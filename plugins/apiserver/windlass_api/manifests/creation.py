@@ -1,8 +1,7 @@
 """Whether an apply created an object, which alone permits deleting it.
 
-The record is a label with a hash of the object's UID, so neither a copy nor a recreated object has a valid one. The UID
-is known only after the first write. A stored object without the record, as after an interrupted apply, counts as
-created only if its managed fields show that nobody else can have created it.
+The record is a label with a hash of the object's UID, so neither a copy nor a recreated object has a valid one.
+A stored object without it counts as created only if its managed fields show that nobody else can have created it.
 """
 
 import re
@@ -11,7 +10,7 @@ from collections.abc import Iterator
 from windlass.apimachinery.names import COMPOSE_VOLUME_LABEL
 from windlass.apimachinery.types import Obj
 from windlass.objects import annotations_of, labels_of
-from windlass_api.manifests.applyset import CREATED, PART_OF, Identity, short_hash
+from windlass_api.manifests.applyset import CREATED, MARK, PART_OF, Identity, short_hash
 
 _MOVED_FROM = "backup.windlass.dev/moved-from"
 """On a claim whose volume a move has replaced."""
@@ -23,6 +22,11 @@ _BOOKKEEPING = {("f:metadata", "f:annotations"), ("f:metadata", "f:finalizers"),
 def creation_record(obj: Obj) -> str:
     """Return the value of `CREATED` for a stored object."""
     return short_hash(obj["metadata"].get("uid", ""), length=12)
+
+
+def creation_labels(obj: Obj) -> dict[str, str]:
+    """Return the record for an object that an apply is creating, if it is the member of a set."""
+    return {CREATED: creation_record(obj)} if MARK in labels_of(obj) else {}
 
 
 def is_recreated(obj: Obj) -> bool:

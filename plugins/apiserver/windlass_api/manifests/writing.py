@@ -4,13 +4,14 @@ from dataclasses import dataclass, replace
 
 import orjson
 
-from windlass.api.http.context import BEFORE_MERGE
+from windlass.api.http.context import BEFORE_MERGE, LABELS_IF_NEW
 from windlass.apimachinery.types import Obj
 from windlass.client.client import APPLY_PATCH
 from windlass.client.messages import HttpRequest, HttpResponse
 from windlass.errors import ConflictError
 from windlass_api.manifests import surprises
 from windlass_api.manifests.conflicts import takeover_warnings
+from windlass_api.manifests.creation import creation_labels
 from windlass_api.manifests.merging.rules import Rules
 from windlass_api.manifests.subrequests import Subrequests
 
@@ -58,5 +59,7 @@ async def _send(
         params.append(("force", "true"))
     rules = Rules(options.field_manager, force=options.force, succeeds_kubectl=options.overrides_edits)
     request = HttpRequest("PATCH", path, params, {"Content-Type": APPLY_PATCH}, body)
-    response = await subrequests.send(request, {BEFORE_MERGE: rules})
+    response = await subrequests.send(
+        request, {BEFORE_MERGE: rules, LABELS_IF_NEW: None if options.dry_run else creation_labels}
+    )
     return response, rules.warnings

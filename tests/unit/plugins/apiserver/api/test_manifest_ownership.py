@@ -22,6 +22,7 @@ from tests.unit.plugins.apiserver.api.test_manifests import CRD, NAMESPACE, allo
 from windlass import Resource
 from windlass.errors import ConflictError, ErrorDetails, FieldError, UnavailableError
 from windlass_api.manifests.applyset import APPLICATION, CREATED, MARK, PART_OF, ApplySet, Identity
+from windlass_api.manifests.creation import creation_record
 from windlass_api.manifests.declared import LAST_APPLIED, is_fully_declared
 from windlass_api.manifests.members import Member
 from windlass_api.manifests.subrequests import Subrequests
@@ -281,7 +282,17 @@ async def test_an_object_that_appears_during_the_apply_is_not_deleted(api, inter
     assert await submit(api, ANCHOR) == {"raced": "kept"}
 
 
-async def test_an_interrupted_apply_is_completed_by_the_next(api, intercept):
+async def test_a_new_object_gets_its_record_in_the_same_write(api, intercept):
+    intercept(failing(lambda request: CREATED.encode() in (request.body or b"")))
+    await submit(api, ANCHOR, query=APP)
+    stored = await api.get(f"{MAPS}/anchor")
+    assert stored["metadata"]["labels"][CREATED] == creation_record(stored)
+    await submit(api, config_map("anchor", value="changed"), query=APP)
+    assert (await labels(api, f"{MAPS}/anchor"))[CREATED] == creation_record(stored)
+
+
+async def test_a_missing_record_is_added_by_the_next_apply(api, intercept, monkeypatch):
+    monkeypatch.setattr("windlass_api.manifests.writing.creation_labels", None)
     intercept(failing(lambda request: CREATED.encode() in (request.body or b"")))
     await submit(api, ANCHOR, config_map("old"), query=APP)
     assert CREATED not in await labels(api, f"{MAPS}/anchor")

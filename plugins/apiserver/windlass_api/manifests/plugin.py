@@ -1,5 +1,9 @@
 """The built-in plugin `windlass-api-manifests`, which `windlass apply`, `diff`, `delete -f` and `rollback` need."""
 
+from collections.abc import Sequence
+
+from windlass import hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.registration import hook, kinds_hook, part
 
 register_kinds = kinds_hook("windlass_api.releases.kinds")
@@ -19,3 +23,9 @@ register_server_controllers = hook(
         requires=("kinds/Release", "kinds/ReleaseContent"),
     )
 )
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """End the releases that a backup has caught in progress."""
+    return [RestoreRules("releases", keep="windlass_api.releases.restoring:keep")]

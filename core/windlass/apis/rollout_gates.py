@@ -7,6 +7,8 @@ from windlass.apimachinery.meta import annotations_of, get_condition
 from windlass.apimachinery.types import ObjView
 
 GATE = "windlass.dev/gate"
+RESTORED_PREFIX = "restored-"
+"""A rollback puts this before a gate's value. The gate must then not wait for a Job, because none is run."""
 OPENED = "windlass.dev/gate-opened"
 WAITING = "windlass.dev/gate-waiting"
 """Why the gate is still closed, for users."""

@@ -65,6 +65,8 @@ class ReleaseOptions:
     timeout_seconds: float = 600.0
     """The limit of all waits together."""
     commit: str = ""
+    skips_history: bool = False
+    """For an apply that only prepares or repeats a release, and so is nothing to roll back to."""
     report: Callable[[str], None] | None = None
     """Receives a line whenever what the release waits for changes."""
 
@@ -167,7 +169,7 @@ def raise_for_failures(results: Sequence[ObjectResult]) -> None:
     is_withheld = is_untouched and any(result.action in ("skipped", "undone") for result in results)
     lines = [f"{len(failed)} of {len(results)} objects failed{', so nothing was changed' if is_withheld else ''}:"]
     for result in failed:
-        lines.append(f"  {result.location}: {result.label}: {result.error}")
+        lines.append("  " + ": ".join(filter(None, (result.location, result.label, str(result.error)))))
         lines += [f"    hint: {hint}" for hint in result.hint.splitlines()]
     if failed:
         raise ManifestError("\n".join(lines))
@@ -192,6 +194,7 @@ def _release_params(release: ReleaseOptions) -> dict[str, str]:
         "wait": "background" if release.records_readiness and not release.rolls_back_on_failure else "",
         "timeoutSeconds": str(math.ceil(release.timeout_seconds)),
         "commit": release.commit,
+        "skipHistory": "true" if release.skips_history else "",
         "progress": "true" if release.report else "",
     }
 

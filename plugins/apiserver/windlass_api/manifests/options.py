@@ -44,6 +44,8 @@ class Options:
     rolls_back_on_failure: bool
     timeout_seconds: int
     commit: str
+    stays_in_history: bool = True
+    """False for an apply that only prepares or repeats a release. Its record lasts until it ends."""
 
     @classmethod
     def parse(cls, request: ApiRequest, conversion: Conversion, *, has_manifests: bool) -> Self:
@@ -73,6 +75,7 @@ class Options:
             rolls_back_on_failure=rolls_back,
             timeout_seconds=_timeout_seconds(request),
             commit=_commit(request),
+            stays_in_history=not request.flag("skipHistory"),
         )
 
     @classmethod

@@ -112,13 +112,17 @@ async def _with_lease(journal: Journal, work: Awaitable[None]) -> None:
 async def _write(services: Services, release: Release) -> None:
     await release.write()
     with suppress(WindlassError):  # the next release trims again
-        await History(services.backend).trim(application_of(release.journal.record))
+        history = History(services.backend)
+        if release.plan.options.stays_in_history:
+            await history.trim(application_of(release.journal.record))
+        else:
+            await history.forget([release.journal.record])
 
 
 async def _observe(services: Services, release: Release) -> None:
     """Observe the workloads, until a later release changes them."""
     journal = release.journal
-    if journal.phase is not Phase.WAITING:
+    if journal.phase is not Phase.WAITING or not release.plan.options.stays_in_history:
         return
 
     async def is_latest() -> bool:

@@ -203,7 +203,7 @@ class Release:
         plan = self.plan
         self.report("undoing the release")
         indexes = dict.fromkeys(index for step in plan.steps for index in step.writes if index in self._written)
-        undoable = [index for index in reversed(indexes) if self._is_undoable(plan.results[index])]
+        undoable = [index for index in reversed(indexes) if self._is_undoable(index)]
         changed = [index for index in undoable if plan.changes[index].before != {}]
         await self._revert_all(changed)
         await undoing.replace_stuck_pods(self._subrequests, self._pick(changed), self._clock)
@@ -234,8 +234,10 @@ class Release:
             restart = partial(restoring_settings.restart, self._subrequests, result, rfc3339(self._clock.now()))
             await self._attempt(Result(result.manifest), restart)
 
-    def _is_undoable(self, result: Result) -> bool:
-        has_run = result.runs_as_hook or result.identity.group_kind == "Job.batch"
+    def _is_undoable(self, index: int) -> bool:
+        result = self.plan.results[index]
+        is_task = undoing.is_finished_task(self.plan.changes[index].before)
+        has_run = is_task or result.runs_as_hook or result.identity.group_kind == "Job.batch"
         return not has_run and (self._is_recent or not result.is_hook)
 
     async def _revert(self, index: int) -> None:

@@ -1,10 +1,11 @@
 """Derive from the history what a rollback applies, deletes and leaves alone."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
+from windlass.apis.rollout_gates import GATE, RESTORED_PREFIX, is_gated
 from windlass.errors import ConflictError, NotFoundError
 from windlass.objects import annotations_of
 from windlass_api.manifests import settings
@@ -16,6 +17,8 @@ from windlass_api.manifests.results import Result
 from windlass_api.releases.history import History
 from windlass_api.releases.kinds import WRITING, Phase
 from windlass_api.releases.plan import Created, Plan
+from windlass_api.releases.planning import needed_by
+from windlass_api.releases.undoing import is_finished_task
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +28,8 @@ class Target:
     options: Options
     manifests: Sequence[Manifest]
     removals: Sequence[Created]
+    tasks: Mapping[Identity, bool]
+    """For each object that a later release has changed, whether it had run to completion by then."""
 
 
 async def read_target(history: History, records: Sequence[Obj], number: int, requested: Options) -> Target:
@@ -44,10 +49,12 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
     applied = [record for record in records if record["status"]["phase"] != Phase.UNDONE]
     removals: dict[Identity, Created] = {}
     changed: set[Identity] = set()
+    tasks: dict[Identity, bool] = {}
     for later in (record for record in applied if record["spec"]["number"] > number):
         plan = await history.load(later)
         for index, change in plan.changes.items():
             result = plan.results[index]
+            tasks.setdefault(result.identity, is_finished_task(change.before))
             if result.identity in wanted or result.identity in removals or _runs_once(result) or not result.resource:
                 continue
             if change.before == {} and result.identity not in changed:
@@ -56,10 +63,15 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
             else:
                 changed.add(result.identity)
     for earlier in (record for record in reversed(applied) if changed and record["spec"]["number"] < number):
-        found = [result for result in (await history.load(earlier)).results if result.identity in changed]
+        plan = await history.load(earlier)
+        found = [result for result in plan.results if result.identity in changed]
+        inputs = set(needed_by(plan, found)) - wanted  # they may have been pruned since
+        found += [result for result in plan.results if result.identity in inputs]
         manifests += [result.manifest for result in found]
-        changed -= {result.identity for result in found}
-    return Target(_options(target.options, requested, record), manifests, list(removals.values()))
+        wanted |= {result.identity for result in found}
+        changed -= wanted
+    removed = [created for identity, created in removals.items() if identity not in wanted]
+    return Target(_options(target.options, requested, record), manifests, removed, tasks)
 
 
 def _options(released: Options, requested: Options, record: Obj) -> Options:
@@ -75,17 +87,21 @@ def _options(released: Options, requested: Options, record: Obj) -> Options:
         awaits_readiness=requested.awaits_readiness,
         rolls_back_on_failure=requested.rolls_back_on_failure,
         timeout_seconds=requested.timeout_seconds,
+        stays_in_history=True,
         commit=record["spec"].get("commit", ""),
     )
 
 
-def set_aside(plan: Plan, *, restores_secrets: bool) -> list[Result]:
+def set_aside(plan: Plan, tasks: Mapping[Identity, bool], *, restores_secrets: bool) -> list[Result]:
     """Skip the hooks and the Jobs. Take out and return what stays as it is now: data, and Secrets that have changed."""
     kept = []
     for result in plan.results:
         if _runs_once(result):
             result.action = "skipped"
             result.hint = "a rollback runs no hook or Job"
+        elif tasks.get(result.identity, is_finished_task(result.before)):
+            result.action = "skipped"
+            result.hint = "a rollback does not repeat a task that has completed"
         elif result.identity.group_kind == "Secret" and not restores_secrets and _has_other_values(result):
             result.action = "kept"
             result.hint = "it has changed since; --secrets (secrets=true) restores it"
@@ -95,6 +111,18 @@ def set_aside(plan: Plan, *, restores_secrets: bool) -> list[Result]:
             result.hint = "a rollback leaves data as it is"
     plan.results = [result for result in plan.results if result.action != "kept"]
     return kept
+
+
+def mark_gates(plan: Plan) -> None:
+    """Tell the controllers of gates not to wait for what a rollback skips. A gate that is open stays as it is."""
+    for result in plan.results:
+        annotations = annotations_of(result.manifest.obj)
+        if GATE not in annotations:
+            continue
+        stored = result.before or {"metadata": {}}
+        original = annotations[GATE].removeprefix(RESTORED_PREFIX)
+        is_open = annotations_of(stored).get(GATE) == original and not is_gated(stored)
+        result.manifest.obj["metadata"]["annotations"][GATE] = original if is_open else RESTORED_PREFIX + original
 
 
 def _runs_once(result: Result) -> bool:

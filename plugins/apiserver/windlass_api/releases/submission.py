@@ -78,7 +78,8 @@ class Submission:
             results, ownership = await _checking(self._read(target.manifests))
             plan = Plan(options=target.options, caller=self._caller, results=results, rollback_to=number)
             plan.removals = target.removals
-            kept = rollback.set_aside(plan, restores_secrets=restores_secrets)
+            kept = rollback.set_aside(plan, target.tasks, restores_secrets=restores_secrets)
+            rollback.mark_gates(plan)
             with suppress(KeyExistsError):
                 outcome = await self._release(_Survey(plan.results, ownership, application, records), plan)
                 outcome.results += kept
@@ -102,12 +103,22 @@ class Submission:
         return await self._completed(outcome)
 
     async def _forget_if_deleted(self, records: Sequence[Obj], results: Sequence[Result]) -> None:
-        last = await self._load([record for record in records if record["status"]["phase"] != Phase.UNDONE] or records)
-        if last is None or not any(result.action == "deleted" for result in results):
+        """Delete the history if only data is left. What a selector spares may be in an earlier release only."""
+        if not any(result.action == "deleted" for result in results):
             return
-        remaining = {result.identity for result in last.results if not result.is_hook}
-        remaining -= {result.identity for result in results}
-        if all(identity.group_kind in DATA_KINDS for identity in remaining):
+        applied = [record for record in records if record["status"]["phase"] != Phase.UNDONE] or records
+        is_partial = self._options.apply_set is not None and bool(self._options.apply_set.selector)
+        handled = {result.identity for result in results}
+        remaining = {}
+        for record in applied if is_partial else applied[-1:]:
+            plan = await self._load([record])
+            if plan is None:
+                return
+            for result in plan.results:
+                if not (result.is_hook or result.identity in handled or result.identity.group_kind in DATA_KINDS):
+                    remaining[result.identity] = result.manifest
+        stored = await Locator(self._subrequests, self._options).read_all(list(remaining.values()))
+        if all(result.before == {} for result in stored):
             await self._history.forget(records)
 
     async def _read(self, manifests: Sequence[Manifest]) -> tuple[list[Result], Ownership | None]:
@@ -170,7 +181,8 @@ class Submission:
             return await self._completed(outcome)
         if not outcome.has_succeeded:
             return await self._completed(_rejected(outcome))
-        if may_record(plan, survey.application) and (is_different or not survey.records):
+        is_first = not survey.records and plan.options.stays_in_history
+        if may_record(plan, survey.application) and (is_different or is_first):
             outcome = await self._carry_out(survey, plan)
         elif is_different and plan.changes:
             where = f'namespace "{survey.application.namespace}"'
@@ -198,9 +210,8 @@ class Submission:
         removed = await removing.remove(self._subrequests, options, plan.removals, keeps_inputs=True, dry_run=True)
         if survey.ownership and options.prunes:
             is_different = is_different or (past.successful is not None and _has_more_objects(past.successful, plan))
-            plan.needed = needed_by(
-                past.successful if is_different else await self._load(successful[:-1]), plan.results
-            )
+            is_new = is_different and options.stays_in_history
+            plan.needed = needed_by(past.successful if is_new else await self._load(successful[:-1]), plan.results)
             if is_different or options.dry_run:
                 removed += await Pruner(self._subrequests, survey.ownership, dry_run=True).prune(
                     plan.results, plan.needed
@@ -214,7 +225,8 @@ class Submission:
             self._services, survey.application, number, plan, survey.ownership, self._report
         ).run()
         record = release.journal.record
-        outcome = Outcome([*plan.results, *release.extra_results], record["metadata"]["name"])
+        name = record["metadata"]["name"] if plan.options.stays_in_history else ""
+        outcome = Outcome([*plan.results, *release.extra_results], name)
         if release.journal.phase not in SUCCESSFUL:
             what = "was undone" if release.journal.phase is Phase.UNDONE else "has failed, and its changes stay"
             outcome.fail(survey.application.namespace, f"the release {what}: {release.failure}")

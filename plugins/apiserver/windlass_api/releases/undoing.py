@@ -12,12 +12,13 @@ import orjson
 from windlass.apimachinery.selectors import format_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import PODS
+from windlass.apis.rollout_gates import GATE, OPENED
 from windlass.client.client import MERGE_PATCH
 from windlass.client.messages import HttpRequest, path_of
 from windlass.client.rollout.progress import is_observed
 from windlass.clock import Clock
 from windlass.errors import ApiError
-from windlass.objects import is_condition_true, labels_of
+from windlass.objects import annotations_of, has_condition, is_condition_true, labels_of
 from windlass_api.manifests.applyset import RECORD_MANAGER
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
@@ -27,11 +28,20 @@ POLL_SECONDS = 0.2
 _GENERATED = ("generation", "managedFields", "resourceVersion")
 
 
+def is_finished_task(stored: Obj | None) -> bool:
+    """Return whether an object is a Deployment whose pods have run to completion. Restoring it would run them again."""
+    return stored is not None and stored.get("kind") == "Deployment" and has_condition(stored, "Completed")
+
+
 async def revert(subrequests: Subrequests, path: str, before: Obj, after: Obj | None) -> None:
     """Turn `after` back into `before`. If it is None, the stored object takes its place. Raises ApiError."""
     patch = merge_patch(_declared(after or await subrequests.get(path)), _declared(before))
     identity = {"uid": before["metadata"]["uid"]}
     patch["metadata"] = patch.get("metadata", {}) | identity
+    annotations = patch["metadata"].get("annotations") or {}
+    if GATE in annotations:
+        # Its controller may have opened the new gate since. The old one would wait for a Job that was replaced.
+        annotations[OPENED] = annotations_of(before).get(OPENED)
     owners = before["metadata"].get("managedFields") or [{}]  # an empty list would be ignored
     for body in (patch, {"metadata": identity | {"managedFields": owners}}):
         headers = {"Content-Type": MERGE_PATCH}

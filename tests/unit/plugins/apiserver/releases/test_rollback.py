@@ -96,3 +96,11 @@ def test_a_conflict_names_its_remedy(shop):
     shop.user.cluster.patch("configmaps", "settings", {"data": {"MODE": "by-hand"}}, shop.user.namespace)
     assert "--force-conflicts" in shop.roll_back(1)[0].hint
     assert actions(shop.roll_back(1, force=True)) == {"settings": "configured"}
+
+
+def test_a_rollback_to_a_partial_release_restores_the_pruned_settings_of_the_others(shop):
+    shop.release(server(1), settings("a", "settings-a"), server(1, "worker", **reads("settings-a")))
+    shop.release(server(2))
+    shop.release(server(2), settings("b", "settings-b"), server(1, "worker", **reads("settings-b")))
+    shop.user.ok("delete configmap settings-a")
+    assert actions(shop.roll_back(2)).items() >= {("worker", "configured"), ("settings-a", "created")}

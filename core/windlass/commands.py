@@ -19,6 +19,7 @@ from windlass.errors import PluginError
 from windlass.signatures import signature_of
 
 if TYPE_CHECKING:
+    from windlass.cli.commit import commit_of
     from windlass.cli.manifest_files import read_files
     from windlass.cli.questions import confirm, is_interactive, prompt_secret
     from windlass.cli.results import show_results
@@ -41,6 +42,7 @@ __all__ = [
     "Target",
     "align_rows",
     "all_namespaces_option",
+    "commit_of",
     "complete_targets",
     "config_option",
     "confirm",
@@ -65,6 +67,7 @@ __all__ = [
 ]
 # Few commands need all of these. The plugin loader alone would add a quarter to the start of one that calls the API.
 _MODULES = {
+    "cli.commit": "commit_of",
     "cli.manifest_files": "read_files",
     "cli.questions": "confirm is_interactive prompt_secret",
     "cli.results": "show_results",

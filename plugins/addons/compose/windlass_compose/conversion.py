@@ -15,7 +15,8 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from windlass import Obj
-from windlass.client.manifests import ApplySet, apply_manifests
+from windlass.client.manifests import ApplySet, ReleaseOptions, apply_manifests
+from windlass.objects import annotations_of
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass_compose.facts.images import pull_images, resolve_images, services_in
 from windlass_compose.facts.inspection import Inspection
@@ -25,7 +26,7 @@ from windlass_compose.facts.project import gather_facts
 from windlass_compose.image_names import builders
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.local_files import LocalFiles
-from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.markers import FOLLOWS, VOLUME_LABEL
 from windlass_compose.names import apply_set_of, object_name
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.neighbours import NeighbourCheck
@@ -157,7 +158,20 @@ class Converter:
         record_warnings(translation.manifests, self.project.unset_variables, [*unknown, *translation.warnings])
         located = (_located(self.project, warning) for warning in (*unknown, *translation.warnings))
         conversion = replace(conversion, objects=translation.manifests, warnings=[*self.project.warnings, *located])
-        return conversion, translation
+        return self._with_failure_action(conversion), translation
+
+    def _with_failure_action(self, conversion: Conversion) -> Conversion:
+        """Let one service's `failure_action` count for all, since a release is undone as a whole."""
+        services = self.project.model["services"]
+        asking = [name for name in self.only or services if _failure_action(services[name]) == "rollback"]
+        if not asking:
+            return conversion
+        # Such a release prunes only when it is ready, and a renamed service starts only after the pruning.
+        if any(FOLLOWS in annotations_of(obj) for obj in conversion.objects):
+            key = f"services.{asking[0]}.deploy.update_config.failure_action"
+            text = "this release is not undone if it fails, because a service takes over the data of a removed one"
+            return self._with_warnings(conversion, [f"{key}: {text}"])
+        return replace(conversion, rolls_back_on_failure=True)
 
     async def without_images(self) -> Conversion:
         """Return manifests whose claims can be applied, without a build or a pull. Raises WindlassError."""
@@ -300,7 +314,9 @@ class Converter:
         namespace, *_ = await apply(json.dumps(unbuilt.objects), dry_run=True, apply_set=apply_set)
         if namespace.action == "created":
             (result,) = await apply(
-                json.dumps(unbuilt.objects[0]), apply_set=ApplySet(apply_set.name, origin=unbuilt.origin)
+                json.dumps(unbuilt.objects[0]),
+                apply_set=ApplySet(apply_set.name, origin=unbuilt.origin),
+                release=ReleaseOptions(skips_history=True),
             )
             if result.action == "created":
                 self.request.report(f"{result.label} created")
@@ -312,6 +328,11 @@ class Converter:
         apply_set = replace(self._apply_set(conversion), prune=False, delete_data=False)
         await upload(self.request.client, translation, conversion.namespace, apply_set)
         return conversion
+
+
+def _failure_action(service: Obj) -> str | None:
+    update_config = (service.get("deploy") or {}).get("update_config") or {}
+    return update_config.get("failure_action")
 
 
 def _located(project: Project, message: str) -> str:

@@ -102,6 +102,8 @@ GATE = "windlass.dev/gate"
 The controller gives its reason in `windlass.dev/gate-waiting` or `windlass.dev/gate-failed`. `windlass rollout undo`
 removes the gate.
 """
+RESTORED_PREFIX = "restored-"
+"""A rollback puts this before the value of GATE."""
 GATE_OPENED = "windlass.dev/gate-opened"
 """The value of GATE for which the rollout may start."""
 GATE_WAITING = "windlass.dev/gate-waiting"

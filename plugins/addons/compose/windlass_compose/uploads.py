@@ -8,7 +8,7 @@ import json
 from windlass import Obj
 from windlass.apis.resources import SECRETS
 from windlass.client import Client
-from windlass.client.manifests import ApplySet, apply_manifests, raise_for_failures
+from windlass.client.manifests import ApplySet, ReleaseOptions, apply_manifests, raise_for_failures
 from windlass_compose.translation import Translation
 
 NOT_UPLOADED = "the copied files are too large for manifests, so only `windlass apply -f FILE` uploads them"
@@ -17,7 +17,8 @@ NOT_UPLOADED = "the copied files are too large for manifests, so only `windlass 
 async def upload(client: Client, translation: Translation, namespace: str, apply_set: ApplySet) -> None:
     """Create the Secrets in the project's ApplySet, and fill those that are empty. Raises WindlassError."""
     text = json.dumps(list(filter(_is_passive, translation.manifests)))
-    raise_for_failures(await apply_manifests(client, text, namespace=namespace, apply_set=apply_set))
+    release = ReleaseOptions(skips_history=True)
+    raise_for_failures(await apply_manifests(client, text, namespace=namespace, apply_set=apply_set, release=release))
     for name, data in translation.uploads.items():
         if not (await client.get(SECRETS, name, namespace)).get("data"):
             await client.patch(SECRETS, name, {"data": data, "immutable": True}, namespace)

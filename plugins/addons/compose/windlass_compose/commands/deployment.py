@@ -9,7 +9,7 @@ from importlib.util import find_spec
 
 from windlass import Obj
 from windlass.client import Client
-from windlass.client.manifests import ApplySet, ObjectResult, apply_manifests
+from windlass.client.manifests import ApplySet, ObjectResult, ReleaseOptions, apply_manifests, raise_for_failures
 from windlass.commands import show_results
 from windlass.objects import annotations_of, labels_of
 from windlass.plugin.formats import Conversion
@@ -90,24 +90,59 @@ def select_objects(objects: Sequence[Obj], names: Collection[str], kept: Sequenc
 
 
 async def apply(
-    client: Client, target: Target, conversion: Conversion, objects: Sequence[Obj], prune: str = ""
+    client: Client,
+    target: Target,
+    conversion: Conversion,
+    objects: Sequence[Obj],
+    prune: str = "",
+    *,
+    release: ReleaseOptions | None = None,
 ) -> list[ObjectResult]:
-    """Apply objects as members of the project, and delete its others that the selector `prune` matches."""
+    """Apply objects as members of the project, and delete its others that the selector `prune` matches.
+
+    Without `release`, the project's history does not show the change.
+    """
     for warning in conversion.warnings:
         report(f"warning: {warning}")
-    apply_set = ApplySet(
-        conversion.apply_set, prune=bool(prune), selector=prune, take_over=target.takes_over, origin=conversion.origin
-    )
     results = await apply_manifests(
-        client, json.dumps(objects), default_namespace=conversion.namespace, force=True, apply_set=apply_set
+        client,
+        json.dumps(objects),
+        default_namespace=conversion.namespace,
+        force=True,
+        apply_set=_apply_set(target, conversion, prune),
+        release=release or ReleaseOptions(skips_history=True),
     )
-    noted = [result for result in results if result.error or result.warnings]
-    with redirect_stdout(sys.stderr):
-        # A warning's location is in the generated manifests, which the user does not have.
-        show_results([result if result.error else replace(result, location="") for result in noted])
+    show_problems(results)
     created = {result.name for result in results if result.kind == "PersistentVolume" and result.action == "created"}
     for obj in objects:
         is_new_volume = obj["kind"] == "PersistentVolume" and obj["metadata"]["name"] in created
         if is_new_volume and DOCKER_VOLUME in annotations_of(obj):
             report(f"Docker volume {annotations_of(obj)[DOCKER_VOLUME]} taken over")
     return results
+
+
+async def preview(client: Client, target: Target, conversion: Conversion, objects: Sequence[Obj]) -> list[ObjectResult]:
+    """Return what `apply` would do, without pruning."""
+    return await apply_manifests(
+        client,
+        json.dumps(objects),
+        default_namespace=conversion.namespace,
+        force=True,
+        dry_run=True,
+        apply_set=_apply_set(target, conversion, ""),
+    )
+
+
+def _apply_set(target: Target, conversion: Conversion, prune: str) -> ApplySet:
+    return ApplySet(
+        conversion.apply_set, prune=bool(prune), selector=prune, take_over=target.takes_over, origin=conversion.origin
+    )
+
+
+def show_problems(results: Sequence[ObjectResult], *, dry_run: bool = False) -> None:
+    """Print the objects with warnings. Raises ManifestError if one has failed."""
+    # The locations are in the generated manifests, which the user does not have.
+    results = [replace(result, location="") for result in results]
+    with redirect_stdout(sys.stderr):
+        show_results([result for result in results if result.warnings and not result.error], dry_run=dry_run)
+    raise_for_failures(results)

@@ -26,7 +26,7 @@ from windlass_compose.commands.volume_removal import (
     warn_of_invisible,
 )
 from windlass_compose.markers import GATE_FAILED, SERVICE_LABEL, services_of
-from windlass_compose.names import namespace_of
+from windlass_compose.names import apply_set_of
 from windlass_compose.origin import origin_of
 from windlass_compose.status import Service
 
@@ -95,7 +95,7 @@ def _remove(
     others = ",".join(service.key for service in target.services() if service.key not in keys)
     selector = target.selector + (f",{SERVICE_LABEL} notin ({others})" if others else "")
     origin = origin_of(target.project, target.request) if target.has_files else {"label": target.selector}
-    name = f"compose-{namespace_of({'name': target.name})}"
+    name = apply_set_of({"name": target.name})
     members = ApplySet(name, prune=True, selector=selector, take_over=target.takes_over, origin=origin)
 
     async def delete(client: Client, apply_set: ApplySet, *, dry_run: bool = False) -> list[ObjectResult]:

@@ -1,15 +1,10 @@
 """`compose up --prepare`: goes through `up` as far as that changes no service, and reports what the rest would do."""
 
-import json
 import posixpath
-import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import redirect_stdout
 
 from windlass import Obj
 from windlass.client import Client
-from windlass.client.manifests import ApplySet, apply_manifests
-from windlass.commands import show_results
 from windlass.objects import annotations_of
 from windlass_compose.commands import deployment
 from windlass_compose.commands.second_writers import second_writers
@@ -33,17 +28,7 @@ async def rehearse(
         report(line)
     for warning in conversion.warnings:
         report(f"warning: {warning}")
-    apply_set = ApplySet(conversion.apply_set, take_over=target.takes_over, origin=conversion.origin)
-    results = await apply_manifests(
-        client,
-        json.dumps(objects),
-        default_namespace=conversion.namespace,
-        force=True,
-        dry_run=True,
-        apply_set=apply_set,
-    )
-    with redirect_stdout(sys.stderr):
-        show_results([result for result in results if result.error or result.warnings], dry_run=True)
+    deployment.show_problems(await deployment.preview(client, target, conversion, objects), dry_run=True)
     conflicts = list(second_writers(objects, rehearsal.facts))
     if conflicts:
         raise ComposeError("\n".join(conflicts))

@@ -4,7 +4,7 @@ import asyncio
 import signal
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -13,7 +13,8 @@ import click
 from windlass import Obj
 from windlass.apis.resources import PODS
 from windlass.client import Client
-from windlass.commands import finishing
+from windlass.client.manifests import ReleaseOptions
+from windlass.commands import commit_of, finishing
 from windlass.objects import annotations_of
 from windlass.plugin.formats import Conversion
 from windlass_compose.commands import deployment, waiting
@@ -34,6 +35,7 @@ from windlass_compose.commands.options import (
 )
 from windlass_compose.commands.recreation import discard_files
 from windlass_compose.commands.rehearsal import rehearse
+from windlass_compose.commands.repetition import only_starts_again
 from windlass_compose.commands.selection import changed, with_dependencies
 from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
@@ -56,6 +58,8 @@ from windlass_compose.switches import (
 from windlass_compose.translation.storage.identity import volume_keys
 from windlass_compose.translation.succession import revision_of
 
+MAX_RELEASE_SECONDS = 24 * 3600
+
 
 @dataclass(frozen=True, slots=True)
 class Up:
@@ -68,6 +72,9 @@ class Up:
     recreated: Sequence[str] = ()
     keeps_existing: bool = False
     starts: bool = True
+    waits: bool = False
+    wait_seconds: float = 0
+    """0 is no limit for the command, and the default one for the release."""
 
     def apply(self) -> None:
         """Apply the services, and start those that were stopped or have exited."""
@@ -171,10 +178,36 @@ class Up:
         warn_of_unkept_services(obj for obj in objects if obj["kind"] in WORKLOADS)
         recreated = {service.key for service in before if self._is_recreated(service)}
         await asyncio.to_thread(discard_files, self.target, before, recreated, objects)
-        await deployment.apply(client, self.target, conversion, objects, selector)
+        is_repeated = not pruned & orphans.keys() and await self._is_repeated(client, conversion, objects, before)
+        release = None if is_repeated else self._release(conversion, objects, before)
+        await deployment.apply(client, self.target, conversion, objects, selector, release=release)
         for name in (orphans[key] for key in pruned & orphans.keys()):
             report(f"Service {name} removed")
         return before
+
+    async def _is_repeated(
+        self, client: Client, conversion: Conversion, objects: Sequence[Obj], before: Sequence[Service]
+    ) -> bool:
+        if not (self.starts and only_starts_again(objects, before)):
+            return False
+        results = await deployment.preview(client, self.target, conversion, objects)
+        return all(result.action == "unchanged" for result in results if result.kind not in WORKLOADS)
+
+    def _release(self, conversion: Conversion, objects: Sequence[Obj], before: Sequence[Service]) -> ReleaseOptions:
+        applied = {(obj["kind"], obj["metadata"]["name"]) for obj in objects}
+        stopped = [service.workload for service in before if service.is_stopped]
+        # `_start` resumes these after the release, which therefore cannot wait for them.
+        resumed = {(one["kind"], one["metadata"]["name"]) for one in stopped if one["kind"] != "Deployment"}
+        can_wait = self.starts and applied.isdisjoint(resumed)
+        # A release whose migration has failed must not become the default target of a rollback.
+        has_job = any(kind == "Job" for kind, _ in applied)
+        release = ReleaseOptions(
+            rolls_back_on_failure=conversion.rolls_back_on_failure and can_wait,
+            records_readiness=self.starts and (self.waits or has_job),
+            commit=commit_of(self.project.directory),
+            report=report,
+        )
+        return replace(release, timeout_seconds=min(self.wait_seconds, MAX_RELEASE_SECONDS) or release.timeout_seconds)
 
 
 def _differs(service: Service, manifest: Obj) -> bool:
@@ -246,6 +279,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
             recreated.append(name)
     target.options.setdefault("retranslate", []).extend(recreated)
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], not given["no_start"])
+    up = replace(up, waits=bool(given["wait"]), wait_seconds=given["wait_timeout"])
     kept = {service.key for service in target.services(chosen)} if given["no_recreate"] else set()
     create_unused_volumes(target, named, [name for name in chosen if object_name(name) not in kept])
     if given["no_start"]:

@@ -10,7 +10,16 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.clock import Age
 from windlass.objects import annotations_of, get_condition, has_condition
-from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE_FAILED, PODS_LOST, REVISION, services_of
+from windlass_compose.markers import (
+    ATTEMPT,
+    DEPENDS_ON,
+    GATE,
+    GATE_FAILED,
+    PODS_LOST,
+    RESTORED_PREFIX,
+    REVISION,
+    services_of,
+)
 from windlass_compose.rollouts.pods import (
     PULL_ERRORS,
     has_failed,
@@ -91,8 +100,11 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
     except ValueError, TypeError, LookupError, RecursionError:
         yield Obstacle(f"the annotation {DEPENDS_ON} is invalid; apply the Compose file again", is_failure=True)
         return
+    is_restored = annotations_of(workload).get(GATE, "").startswith(RESTORED_PREFIX)
     for dependency in dependencies:
         target = observed.workloads.get(dependency.workload) or _later_attempt(dependency, observed)
+        if is_restored and not _is_restored_too(dependency, target):
+            continue
         if target is not None and _is_earlier_run(dependency, target):
             yield Obstacle(f"waiting for service {dependency.service} to run again")
             continue
@@ -104,6 +116,13 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
             yield Obstacle(f"waiting for service {dependency.service} to {dependency.goal}{absence}")
         elif dependency.required:
             yield Obstacle(f"service {dependency.service}, which it depends on, {failure}", is_failure=True)
+
+
+def _is_restored_too(dependency: Dependency, target: Obj | None) -> bool:
+    """Return whether a rollback starts a dependency. It runs no task, so nothing may wait for one."""
+    if target is None or target["kind"] == "Job":
+        return False
+    return _has_revision(dependency, target) and not _has_completed(dependency, target)
 
 
 def _later_attempt(dependency: Dependency, observed: Observed) -> Obj | None:

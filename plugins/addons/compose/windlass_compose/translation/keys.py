@@ -156,11 +156,10 @@ KEYS: dict[str, Rule] = {
         " placement.constraints placement.max_replicas_per_node",
         OBEYED,
     ),
-    **_each(
-        "services.deploy",
-        "rollback_config update_config.failure_action update_config.monitor update_config.max_failure_ratio",
-        _ignored("old pods run until the new ones are ready, and `windlass rollout undo` returns to them"),
-    ),
+    "services.deploy.update_config.failure_action": Rule(Treatment.LOADED, "`rollback` undoes the whole release"),
+    "services.deploy.update_config.monitor": _ignored("an update has succeeded once its containers are healthy"),
+    "services.deploy.update_config.max_failure_ratio": _ignored("one container that fails stops the update", 0, "0"),
+    "services.deploy.rollback_config": _ignored("a rollback replaces containers as `update_config` says"),
     **_each("services.deploy", "restart_policy.delay restart_policy.window placement.preferences", REMOVE),
     "services.deploy.resources": OBEYED,
     **_each(

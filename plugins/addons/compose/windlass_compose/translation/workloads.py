@@ -34,6 +34,10 @@ def choose_kind(draft: Draft) -> None:
     mode = draft.section("deploy").get("mode")
     if mode not in (None, "replicated", "replicated-job", "global"):
         draft.reject("deploy.mode", "use replicated, replicated-job or global")
+    failure_action = draft.section("deploy", "update_config").get("failure_action")
+    if failure_action not in (None, "pause", "rollback"):
+        advice = "old containers serve until new ones are ready; use pause or rollback"
+        draft.warn("deploy.update_config.failure_action", f"{failure_action} has no effect: {advice}")
     shares_pod = bool(draft.host or draft.guests)
     draft.is_one_off = not shares_pod and (mode == "replicated-job" or any(draft.dependents(COMPLETED)))
     draft.stops_first = shares_pod or draft.section("deploy", "update_config").get("order") == "stop-first"

@@ -147,7 +147,10 @@ def examine_rollout(deployment: Obj, _cluster: ClusterReader) -> Iterator[Proble
     is_late = progress.get("reason") == "ProgressDeadlineExceeded" and is_observed(deployment)
     if is_late and not deployment["spec"].get("paused"):
         cause = f"Its rollout has made no progress for over {duration(deployment['spec']['progressDeadlineSeconds'])}."
-        fix = f"Fix what keeps the new pods from becoming ready, or go back with {command('rollout undo', deployment)}."
+        fix = (
+            f"Fix what keeps the new pods from becoming ready, or go back with {command('rollout undo', deployment)}. "
+            f"`windlass rollback -n {deployment['metadata']['namespace']}` also restores its application's settings."
+        )
         yield Problem(ROLLOUT_STUCK, cause, fix, [progress.get("message", "")], severity="warning")
 
 

@@ -86,6 +86,15 @@ def test_manifests(shell):
     shell.follow_example("manifests/submitting.md")
 
 
+@pytest.mark.release
+def test_releases(shell):
+    page = "manifests/releases.md"
+    shell.follow_example(page)
+    for heading in ("Change a setting", "Undo a release that fails", "Roll back", "Over REST"):
+        shell.follow(page, heading)
+    shell.run("windlass delete -f shop.yaml --applyset shop")
+
+
 def test_everyday_commands(shell):
     shell.follow_example("start/everyday_commands.md")
 

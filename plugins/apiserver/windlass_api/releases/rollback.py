@@ -50,8 +50,10 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
     removals: dict[Identity, Created] = {}
     changed: set[Identity] = set()
     tasks: dict[Identity, bool] = {}
+    job_inputs: set[Identity] = set()
     for later in (record for record in applied if record["spec"]["number"] > number):
         plan = await history.load(later)
+        job_inputs = _inputs_of_gated_jobs(plan) or job_inputs
         for index, change in plan.changes.items():
             result = plan.results[index]
             tasks.setdefault(result.identity, is_finished_task(change.before))
@@ -70,8 +72,16 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
         manifests += [result.manifest for result in found]
         wanted |= {result.identity for result in found}
         changed -= wanted
-    removed = [created for identity, created in removals.items() if identity not in wanted]
+    removed = [
+        created for identity, created in removals.items() if identity not in wanted and identity not in job_inputs
+    ]
     return Target(_options(target.options, requested, record), manifests, removed, tasks)
+
+
+def _inputs_of_gated_jobs(plan: Plan) -> set[Identity]:
+    """Return what the Jobs read that stand for a service. They stay, and `compose start` runs them again."""
+    jobs = [result for result in plan.results if _runs_once(result) and GATE in annotations_of(result.manifest.obj)]
+    return set(needed_by(plan, jobs))
 
 
 def _options(released: Options, requested: Options, record: Obj) -> Options:

@@ -51,6 +51,9 @@ def test_a_rollback_passes_the_gates_and_repeats_no_task(up, cluster, project): 
     assert listed("Image") == {"migrate": "app:3", "seed": "app:3", "worker": "app:1"}
     (container,) = cluster.get("deployments", "worker", project)["spec"]["template"]["spec"]["containers"]
     assert cluster.get("secrets", container["envFrom"][0]["secretRef"]["name"], project)["data"] == {"V": "MQ=="}
+    (job,) = cluster.list("jobs", project)
+    (container,) = job["spec"]["template"]["spec"]["containers"]
+    assert cluster.get("secrets", container["envFrom"][0]["secretRef"]["name"], project)["data"] == {"V": "Mw=="}
     up(2)
     assert set(listed("Image").values()) == {"app:2"}
 

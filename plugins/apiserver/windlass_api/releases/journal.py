@@ -16,6 +16,7 @@ from windlass.registry.backend import Backend
 from windlass_api.releases.kinds import IN_PROGRESS, RELEASE, Phase
 
 IN_PROGRESS_LABEL = "windlass.dev/in-progress"
+"""Lets a server find the releases in progress without parsing the others."""
 RENEW_SECONDS = 3.0
 SAVE_SECONDS = 12.0
 ABANDONED_SECONDS = 20.0
@@ -78,7 +79,6 @@ def _key(record: Obj) -> str:
 
 
 def _encoded(record: Obj) -> bytes:
-    """Add the label with which a server finds the releases in progress without parsing the others."""
     metadata = {key: value for key, value in record["metadata"].items() if key not in ("labels", "resourceVersion")}
     if record["status"]["phase"] in IN_PROGRESS:
         metadata["labels"] = {IN_PROGRESS_LABEL: "true"}

@@ -100,8 +100,12 @@ class _ReadOnly(Strategy):
 
 class _ReleaseStrategy(_ReadOnly):
     columns = (
-        Column("Result", lambda obj, _now: obj["status"]["phase"], description="State of the release."),
-        Column("User", lambda obj, _now: obj["spec"]["user"]["name"], description="Who has made the release."),
+        Column("Result", lambda obj, _now: obj.get("status", {}).get("phase", ""), description="State of the release."),
+        Column(
+            "User",
+            lambda obj, _now: obj.get("spec", {}).get("user", {}).get("name", ""),
+            description="Who has made the release.",
+        ),
         AGE,
     )
 

@@ -1,6 +1,7 @@
 from windlass.apimachinery.resource import Resource
 from windlass.apis import resources
 from windlass.testing.kinds import builtin_kinds, builtin_scheme
+from windlass_api.releases import kinds as release_kinds
 from windlass_backups import names as backup_names
 from windlass_cluster.rollouts import wire
 from windlass_images import references
@@ -10,7 +11,7 @@ from windlass_queues import names
 def test_every_constant_names_a_served_collection_and_the_other_way_round():
     named = {
         value
-        for module in (resources, wire, references, names, backup_names)
+        for module in (resources, wire, references, names, backup_names, release_kinds)
         for value in vars(module).values()
         if isinstance(value, Resource)
     }

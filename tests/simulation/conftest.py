@@ -1,4 +1,4 @@
-"""The options of `make test-simulation`, `make test-sequences` and `make test-accidents`."""
+"""The options of `make test-simulation`, `make test-sequences`, `make test-accidents` and `make test-release-sequences`."""
 
 import itertools
 import os

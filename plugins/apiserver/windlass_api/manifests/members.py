@@ -11,6 +11,7 @@ from windlass.apis.resources import PODS, REPLICASETS
 from windlass.client.messages import path_of
 from windlass.errors import ApiError, ForbiddenError, NotFoundError
 from windlass_api.manifests.applyset import Identity
+from windlass_api.manifests.passes import OBJECT_COST
 from windlass_api.manifests.subrequests import Subrequests
 from windlass_kinds.rules.pod_references import referenced_names
 
@@ -26,8 +27,8 @@ DATA_KINDS = {
 POD_INPUTS = ("ConfigMap", "Secret", "ServiceAccount")
 PODS_NEED_IT = "pods"
 HISTORY_NEEDS_IT = "history"
-OBJECT_COST = 10
-"""The microseconds that a pass over the objects spends on each."""
+PAGE_OBJECTS = 200
+"""Decoding a page blocks the event loop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,8 +137,7 @@ class MemberSearch:
         workloads = []
         for kind, resource in (("ReplicaSet", REPLICASETS), ("Pod", PODS)):
             with suppress(ForbiddenError, NotFoundError):
-                page = await self._subrequests.get(path_of(resource, namespace))
-                workloads += [(kind, obj) for obj in page["items"]]
+                workloads += [(kind, obj) for obj in await self._read_pages(path_of(resource, namespace))]
         return workloads
 
     async def _read_owner(self, reference: Obj, namespace: str, *, is_needed: bool) -> list[Obj]:
@@ -156,12 +156,22 @@ class MemberSearch:
             return []
 
     async def _list(self, resource: Resource, selector: str) -> list[Obj]:
-        params = [("labelSelector", selector)]
         try:
-            pages = [await self._subrequests.get(path_of(resource), params)]
+            return await self._read_pages(path_of(resource), selector)
         except ForbiddenError:
-            pages = [await self._subrequests.get(path_of(resource, name), params) for name in sorted(self._namespaces)]
-        return [obj for page in pages for obj in page.get("items") or ()]
+            lists = [await self._read_pages(path_of(resource, name), selector) for name in sorted(self._namespaces)]
+            return [obj for objects in lists for obj in objects]
+
+    async def _read_pages(self, path: str, selector: str = "") -> list[Obj]:
+        objects: list[Obj] = []
+        token = ""
+        while True:
+            params = [("labelSelector", selector), ("limit", str(PAGE_OBJECTS)), ("continue", token)]
+            page = await self._subrequests.get(path, params)
+            objects += page.get("items") or ()
+            token = (page.get("metadata") or {}).get("continue", "")
+            if not token:
+                return objects
 
     async def _discover(self) -> None:
         if self._resources:

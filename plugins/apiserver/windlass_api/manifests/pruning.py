@@ -29,6 +29,7 @@ from windlass_api.manifests.creation import was_created
 from windlass_api.manifests.members import HISTORY_NEEDS_IT, POD_INPUTS, PODS_NEED_IT, Member, MemberSearch
 from windlass_api.manifests.options import Options
 from windlass_api.manifests.ownership import CONFIRMATION, Ownership
+from windlass_api.manifests.passes import run_pass
 from windlass_api.manifests.releasing import release
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
@@ -39,11 +40,11 @@ async def read_ownership(subrequests: Subrequests, options: Options, results: Se
     if options.apply_set is None:
         return None
     stored = {result.identity: result.before or {} for result in results}
-    ownership = Ownership(options.apply_set, options.origin, stored)
+    ownership = await run_pass(stored, Ownership, options.apply_set, options.origin, stored)
     if ownership.needs_remaining:
         with suppress(ForbiddenError):  # the files then count as a new application, which prunes nothing
             remaining = await Pruner(subrequests, ownership, dry_run=True).remaining_members()
-            ownership = Ownership(options.apply_set, options.origin, stored, remaining)
+            ownership = await run_pass(stored, Ownership, options.apply_set, options.origin, stored, remaining)
     return ownership
 
 

@@ -22,6 +22,7 @@ from windlass_api.manifests.access import check_may_write
 from windlass_api.manifests.body import Converter, read_body
 from windlass_api.manifests.hooks import without_other_hooks
 from windlass_api.manifests.options import Options
+from windlass_api.manifests.passes import run_pass
 from windlass_api.manifests.results import MANIFESTS
 from windlass_api.releases.services import services_of
 
@@ -49,7 +50,7 @@ class ManifestsHandler:
         options = Options.parse(request, conversion, has_manifests=bool(manifests))
         if request.method == "DELETE":
             return respond(request, self._services, options, lambda one: one.delete(manifests), conversion.warnings)
-        manifests, skipped = without_other_hooks(manifests)
+        manifests, skipped = await run_pass(manifests, without_other_hooks, manifests)
         warnings = [*conversion.warnings, *skipped]
         return respond(request, self._services, options, lambda one: one.apply(manifests), warnings)
 

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from windlass.aio.fairness import each
 from windlass.apimachinery.types import Obj
 from windlass.client.rollout.progress import progress_of
 from windlass.errors import ConflictError
@@ -11,6 +12,7 @@ from windlass_api.manifests import jobs, settings
 from windlass_api.manifests.applyset import Identity
 from windlass_api.manifests.dry_run import DryRun
 from windlass_api.manifests.members import DATA_KINDS, inputs_of
+from windlass_api.manifests.passes import OBJECT_COST, run_pass
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
 from windlass_api.releases.plan import Change, Plan, declared_object
@@ -40,11 +42,7 @@ class Planner:
     async def check(self) -> bool:
         """Fill in the results and the changes. Return whether the files differ from the last release or the cluster."""
         plan = self._plan
-        plan.is_install = self._is_install()
-        for result in plan.results:
-            if not result.timing.phases(is_install=plan.is_install) and result.action != "skipped":
-                _skip(result, f"it is a hook for {', '.join(result.timing.events)}")
-        active = [result for result in in_writing_order(plan.results) if result.action != "skipped"]
+        active = await run_pass(plan.results, self._select)
         for result in active:
             if result.before and result.identity.group_kind in settings.ROLLING_KINDS:
                 result.settings_revision = settings.kept_revision(result.before, plan.options.field_manager)
@@ -57,8 +55,17 @@ class Planner:
                 _skip(hook, "nothing has changed")
             elif hook.runs_as_hook and not hook.error:
                 await self._check_run(hook)
-        self._record_changes()
+        await run_pass(plan.results, self._record_changes)
         return is_different
+
+    def _select(self) -> list[Result]:
+        """Skip the hooks for other events, and return the remaining objects in the order of their writes."""
+        plan = self._plan
+        plan.is_install = self._is_install()
+        for result in plan.results:
+            if not result.timing.phases(is_install=plan.is_install) and result.action != "skipped":
+                _skip(result, f"it is a hook for {', '.join(result.timing.events)}")
+        return [result for result in in_writing_order(plan.results) if result.action != "skipped"]
 
     def _is_install(self) -> bool:
         """Return whether the hooks for an installation are due. They are until one has succeeded."""
@@ -87,8 +94,8 @@ class Planner:
 
     async def _restart_readers(self, active: Sequence[Result]) -> None:
         checked = [result for result in active if not (result.error or result.is_deferred)]
-        changes = self._changed_settings(checked)
-        for result in checked:
+        changes = await run_pass(checked, self._changed_settings, checked)
+        async for result in each(checked, OBJECT_COST):
             before = result.before
             if not (changes and before and result.applied and result.identity.group_kind in settings.ROLLING_KINDS):
                 continue

@@ -12,6 +12,7 @@ from windlass.apimachinery.status import to_status
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError, UnavailableError, WindlassError
 from windlass_api.manifests.options import Options
+from windlass_api.manifests.passes import run_pass
 from windlass_api.manifests.results import Outcome
 from windlass_api.manifests.subrequests import Caller
 from windlass_api.releases.readiness import Report
@@ -35,7 +36,7 @@ def respond(
         outcome = await action(Submission(services, caller, options, report))
         if outcome.results:
             outcome.results[0].warnings += warnings
-        status, summary = outcome.summarize(dry_run=options.dry_run)
+        status, summary = await run_pass(outcome.results, partial(outcome.summarize, dry_run=options.dry_run))
         return status, summary | ({"applySet": options.apply_set.id} if options.apply_set else {})
 
     def release_seat(_line: str) -> None:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 
 from windlass.apimachinery.apply.batches import rank
 from windlass.apimachinery.parsing.manifests import Manifest
@@ -18,6 +19,7 @@ from windlass_api.manifests.locating import Locator
 from windlass_api.manifests.members import DATA_KINDS
 from windlass_api.manifests.options import Options
 from windlass_api.manifests.ownership import Ownership
+from windlass_api.manifests.passes import run_pass
 from windlass_api.manifests.pruning import Pruner, read_ownership
 from windlass_api.manifests.results import Outcome, Result
 from windlass_api.manifests.subrequests import Caller, Subrequests
@@ -61,10 +63,9 @@ class Submission:
         """Make the cluster match the files, or leave it as it is."""
         while True:
             survey = await _checking(self._survey(sorted(manifests, key=rank)))
+            plan = await self._new_plan(survey.results)
             with suppress(KeyExistsError):  # another release was first
-                return await self._release(
-                    survey, Plan(options=self._options, caller=self._caller, results=survey.results)
-                )
+                return await self._release(survey, plan)
 
     async def roll_back(self, record: Obj, *, restores_secrets: bool) -> Outcome:
         """Return to a release, as a new one."""
@@ -76,9 +77,10 @@ class Submission:
             target = await rollback.read_target(self._history, records, number, requested)
             self._options = target.options
             results, ownership = await _checking(self._read(target.manifests))
-            plan = Plan(options=target.options, caller=self._caller, results=results, rollback_to=number)
+            plan = await self._new_plan(results, rollback_to=number)
             plan.removals = target.removals
-            kept = rollback.set_aside(plan, target.tasks, restores_secrets=restores_secrets)
+            set_aside = partial(rollback.set_aside, restores_secrets=restores_secrets)
+            kept = await run_pass(results, set_aside, plan, target.tasks)
             rollback.mark_gates(plan)
             with suppress(KeyExistsError):
                 outcome = await self._release(_Survey(plan.results, ownership, application, records), plan)
@@ -92,7 +94,8 @@ class Submission:
         pruner = survey.ownership and Pruner(self._subrequests, survey.ownership, dry_run=options.dry_run)
         kept = {}
         if survey.ownership and pruner and not options.take_over:
-            kept = survey.ownership.foreign_objects(options.field_manager) | await pruner.shared_namespaces()
+            kept = await run_pass(manifests, survey.ownership.foreign_objects, options.field_manager)
+            kept |= await pruner.shared_namespaces()
         outcome = Outcome(await Deletion(self._subrequests, options, kept).run(manifests))
         if pruner and options.prunes and outcome.has_succeeded:
             outcome.results += await pruner.prune(outcome.results)
@@ -101,6 +104,10 @@ class Submission:
         if outcome.has_succeeded and not options.dry_run:
             await self._forget_if_deleted(survey.records, outcome.results)
         return await self._completed(outcome)
+
+    async def _new_plan(self, results: list[Result], rollback_to: int = 0) -> Plan:
+        create = partial(Plan, options=self._options, caller=self._caller, results=results, rollback_to=rollback_to)
+        return await run_pass(results, create)
 
     async def _forget_if_deleted(self, records: Sequence[Obj], results: Sequence[Result]) -> None:
         """Delete the history if only data is left. What a selector spares may be in an earlier release only."""
@@ -134,7 +141,7 @@ class Submission:
         while True:
             revision = self._services.backend.cache.revision
             results, ownership = await self._read(manifests)
-            application = application_of_files(self._options, ownership, results)
+            application = await run_pass(results, application_of_files, self._options, ownership, results)
             records = await self._settled_records(application)
             last = records[-1]["metadata"] if records else None
             if (
@@ -211,7 +218,8 @@ class Submission:
         if survey.ownership and options.prunes:
             is_different = is_different or (past.successful is not None and _has_more_objects(past.successful, plan))
             is_new = is_different and options.stays_in_history
-            plan.needed = needed_by(past.successful if is_new else await self._load(successful[:-1]), plan.results)
+            previous = past.successful if is_new else await self._load(successful[:-1])
+            plan.needed = await run_pass(plan.results, needed_by, previous, plan.results)
             if is_different or options.dry_run:
                 removed += await Pruner(self._subrequests, survey.ownership, dry_run=True).prune(
                     plan.results, plan.needed
@@ -219,7 +227,7 @@ class Submission:
         return is_different or any(result.action == "pruned" for result in removed), removed
 
     async def _carry_out(self, survey: _Survey, plan: Plan) -> Outcome:
-        plan.steps = Sequencer(plan).steps()
+        plan.steps = await run_pass(plan.results, lambda: Sequencer(plan).steps())
         number = survey.records[-1]["spec"]["number"] + 1 if survey.records else 1
         release = await Execution(
             self._services, survey.application, number, plan, survey.ownership, self._report

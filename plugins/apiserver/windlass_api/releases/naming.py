@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 
+from windlass.apimachinery.apply.batches import defined_types
 from windlass_api.manifests.application import significance_of
 from windlass_api.manifests.applyset import short_hash
 from windlass_api.manifests.hooks import is_hook
@@ -36,9 +37,9 @@ def may_record(plan: Plan, application: Application) -> bool:
 
 def application_of_files(options: Options, ownership: Ownership | None, results: Sequence[Result]) -> Application:
     """Return the application. Its namespace is one of the objects'."""
-    namespaced = [result for result in results if result.resource and result.resource.namespaced]
+    namespaced = _namespaced(results)
     ordinary = [result for result in namespaced if not is_hook(result.manifest)]
-    namespaces = {result.namespace for result in ordinary or namespaced}
+    namespaces = {result.namespace or options.namespace for result in ordinary or namespaced}
     is_at_home = options.namespace in namespaces or not results
     namespace = options.namespace if is_at_home else min(namespaces, default=CLUSTER_NAMESPACE)
     if ownership is None:
@@ -50,3 +51,19 @@ def application_of_files(options: Options, ownership: Ownership | None, results:
         return Application(namespace, apply_set.name)
     suffix = short_hash(apply_set.id, ownership.application_id, length=HASH_LENGTH)
     return Application(namespace, f"{_HASH_OF_PATHS.sub('', apply_set.name)}-{suffix}".removeprefix("-"))
+
+
+def _namespaced(results: Sequence[Result]) -> list[Result]:
+    """Include the objects of a namespaced kind that is not served yet, because the files define it."""
+    defined = set()
+    for result in results:
+        types = defined_types(result.manifest.obj)
+        if types and result.manifest.obj["spec"].get("scope") == "Namespaced":
+            defined.update(types)
+
+    def is_namespaced(result: Result) -> bool:
+        if result.resource:
+            return result.resource.namespaced
+        return (result.manifest.api_version, result.manifest.kind) in defined
+
+    return list(filter(is_namespaced, results))

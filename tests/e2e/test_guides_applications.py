@@ -88,10 +88,9 @@ def test_manifests(shell):
 
 @pytest.mark.release
 def test_releases(shell):
-    page = "manifests/releases.md"
-    shell.follow_example(page)
+    shell.follow_example("manifests/releases.md")
     for heading in ("Change a setting", "Undo a release that fails", "Roll back", "Over REST"):
-        shell.follow(page, heading)
+        shell.follow("manifests/releases.md", heading)
     shell.run("windlass delete -f shop.yaml --applyset shop")
 
 

@@ -138,6 +138,8 @@ def _wanted_pods(workload: Obj, kind: str) -> int:
     if kind == "Job":
         has_finished = any(is_condition_true(status.get("conditions"), end) for end in ("Complete", "Failed"))
         return 0 if has_finished or workload["spec"].get("suspend") else 1
+    if is_condition_true(status.get("conditions"), "Completed"):  # a Compose service that has done its work
+        return 0
     return int(workload["spec"].get("replicas", 1))
 
 

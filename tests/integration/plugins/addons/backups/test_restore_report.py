@@ -9,6 +9,7 @@ from tests.support.backup_cluster import manifest
 from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
 from windlass.commands import DataDir
+from windlass.objects import has_condition
 from windlass_backups.cluster.preparing import Prepared
 from windlass_backups.commands import kept_claims, restore_cluster, restored_claims, restored_workloads
 from windlass_backups.restic.repository import Repository
@@ -25,7 +26,12 @@ def workload(kind, name, *, pod=None, **spec):
 def test_workloads_are_listed_with_the_cause_of_each_failure(windlass_cluster, capsys, monkeypatch):
     monkeypatch.setattr("windlass_diagnosis.checks.scheduling.ATTEMPT_SECONDS", -1)  # report a new pod too
     cluster = windlass_cluster
+    task = workload("Deployment", "task")
+    exits = {"windlass.dev/restart-limits": "task=0", "hollow.windlass.dev/run-seconds": "0"}
+    task["spec"]["template"]["metadata"]["annotations"] = exits
+    task["spec"]["template"]["spec"]["containers"][0]["name"] = "task"
     cluster.apply(
+        task,
         workload("Deployment", "web", replicas=2),
         workload("Deployment", "idle", replicas=0),
         workload("Job", "paused", pod={"restartPolicy": "Never"}, suspend=True),
@@ -34,6 +40,7 @@ def test_workloads_are_listed_with_the_cause_of_each_failure(windlass_cluster, c
     )
     cluster.wait_for("pods", "ended", lambda pod: pod["status"]["phase"] == "Running")
     cluster.finish_pod("ended")
+    cluster.wait_for("deployments", "task", lambda found: has_condition(found, "Completed"))
     assert cluster.run(lambda client: restored_workloads.follow_workloads(client, 60))
     running = ["deployment default/web: runs, 2 of 2 pods are ready", "pod default/bare: runs, 1 of 1 pods are ready"]
     assert capsys.readouterr().out.splitlines() == [*running, "2 of 2 workloads run"]

@@ -66,7 +66,7 @@ class Upgraded:
 class Pending:
     """A response that takes longer than the request timeout. `finish` must limit its own time."""
 
-    finish: Callable[[], Awaitable[ApiResponse]]
+    finish: Callable[[], Awaitable[Response]]
 
 
 Response = ApiResponse | Stream | Upgraded

@@ -1,17 +1,18 @@
 """The HTTP handlers: POST to `manifests` applies, DELETE deletes, and POST to `releases/rollback` rolls back."""
 
+import asyncio
 from collections.abc import Mapping
 from functools import partial
 
-from windlass.aio.fairness import offload
+from windlass.aio.fairness import offload, preload
 from windlass.api.http.body import read_bytes
 from windlass.api.http.request import ApiRequest
-from windlass.api.http.response import Pending, Stream
+from windlass.api.http.response import Pending, Response, Stream
 from windlass.api.resources.endpoints import RawResource, RawSubresource
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apis.resources import RELEASES
 from windlass.apiserver.context import Server
-from windlass.errors import BadRequestError, ConfigError
+from windlass.errors import BadRequestError, ConfigError, RequestTimeoutError
 from windlass.plugin import hookspecs
 from windlass.plugin.converting import parse_options
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
@@ -28,10 +29,12 @@ from windlass_api.releases.services import services_of
 
 BODY_LIMIT_FACTOR = 3
 """Operators ship bundles of CRDs that are larger than one object may be."""
+PARSE_SECONDS = 300.0
+"""A busy server can need more than the request timeout for the largest body."""
 
 
 class ManifestsHandler:
-    """Reads a request within the server's request timeout. The rest has its own limits."""
+    """Receives a request within the server's request timeout. The rest has its own limits."""
 
     def __init__(self, server: Server, formats: Mapping[str, ManifestFormat]) -> None:
         config = server.settings
@@ -42,11 +45,27 @@ class ManifestsHandler:
         # Each one keeps its parsed objects in memory until it ends.
         self._batches = Pool("manifests requests", max(1, config.max_write_requests // 8))
 
-    async def handle(self, request: ApiRequest) -> Pending | Stream:
+    async def handle(self, request: ApiRequest) -> Pending:
         """Respond with a result per object. Raises 400, 403, 413 and 429 before any object is written."""
+        request.connection.limit = self._max_bytes
+        body = await read_bytes(request)
+        self._enter(request)
+
+        async def finish() -> Response:
+            response = await self._submit(request, body)
+            return await response.finish() if isinstance(response, Pending) else response
+
+        return Pending(finish)
+
+    async def _submit(self, request: ApiRequest, body: bytes) -> Pending | Stream:
+        await preload("windlass_api.releases.responding")
         from windlass_api.releases.responding import respond  # noqa: PLC0415 - not needed before the first apply
 
-        manifests, conversion = await self._read(request)
+        try:
+            async with asyncio.timeout(PARSE_SECONDS):
+                manifests, conversion = await self._parse(request, body)
+        except TimeoutError:
+            raise RequestTimeoutError("nothing was changed, because reading the files ran out of time") from None
         options = Options.parse(request, conversion, has_manifests=bool(manifests))
         if request.method == "DELETE":
             return respond(request, self._services, options, lambda one: one.delete(manifests), conversion.warnings)
@@ -66,10 +85,7 @@ class ManifestsHandler:
             request, self._services, options, lambda one: one.roll_back(record, restores_secrets=secrets), ()
         )
 
-    async def _read(self, request: ApiRequest) -> tuple[list[Manifest], Conversion]:
-        request.connection.limit = self._max_bytes
-        body = await read_bytes(request)
-        self._enter(request)
+    async def _parse(self, request: ApiRequest, body: bytes) -> tuple[list[Manifest], Conversion]:
         if not body and request.method == "DELETE" and request.flag("prune"):
             return [], Conversion(())
         verb = "delete" if request.method == "DELETE" else "patch"

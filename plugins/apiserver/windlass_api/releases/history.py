@@ -183,5 +183,6 @@ def _images(plan: Plan) -> list[str]:
             spec = pod_spec_of(result.manifest.obj)
             containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
             images += [container.get("image") for container in containers]
+            images += [(volume.get("image") or {}).get("reference") for volume in spec.get("volumes") or ()]
     names = [image for image in images if isinstance(image, str) and len(image) <= MAX_IMAGE_LENGTH]
     return list(dict.fromkeys(names))[:MAX_IMAGES]

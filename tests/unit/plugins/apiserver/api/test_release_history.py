@@ -81,6 +81,12 @@ async def test_a_full_namespace_loses_the_releases_without_a_set_first(api, monk
     assert set(await phases(api)) == {"shop.1", "shop.2"}
 
 
+async def test_the_record_names_every_image(api):
+    volumes = [{"name": "model", "image": {"reference": "model:1"}}, {"name": "scratch", "emptyDir": {}}]
+    await release(api, server(1, pod={"volumes": volumes, "initContainers": [{"name": "init", "image": "init:1"}]}))
+    assert (await api.get(f"{RELEASES}/shop.1"))["spec"]["images"] == ["shop:1", "init:1", "model:1"]
+
+
 async def test_a_release_of_several_parts_can_be_restored(api, monkeypatch):
     monkeypatch.setattr(history, "PART_BYTES", 100)
     for value in "ab":

@@ -144,6 +144,8 @@ def previous_release(application: Application, records: Sequence[Obj]) -> Obj:
                 f"; to go back from release {current} to {number}, run `windlass rollback {application} {number}`"
             )
         raise WindlassError(message)
+    if last["status"]["phase"] == "Failed" and "rollbackTo" in last["spec"]:
+        return numbered(application, records, last["spec"]["rollbackTo"])  # another try, perhaps with other options
     if not earlier:
         raise WindlassError(
             f"{application.name} has no successful release before {current}; see `windlass releases {application}`"

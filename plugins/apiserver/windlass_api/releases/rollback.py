@@ -5,15 +5,17 @@ from dataclasses import dataclass, replace
 
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
+from windlass.apis.resources import SECRETS
 from windlass.apis.rollout_gates import GATE, RESTORED_PREFIX, is_gated
 from windlass.errors import ConflictError, NotFoundError
 from windlass.objects import annotations_of
-from windlass_api.manifests import settings
 from windlass_api.manifests.applyset import Identity
 from windlass_api.manifests.members import DATA_KINDS
 from windlass_api.manifests.options import Options
 from windlass_api.manifests.removal import HOLDS_DATA
 from windlass_api.manifests.results import Result
+from windlass_api.manifests.surprises import keys_of
+from windlass_api.releases import rotated_secrets
 from windlass_api.releases.history import History
 from windlass_api.releases.kinds import WRITING, Phase
 from windlass_api.releases.plan import Created, Plan
@@ -30,9 +32,13 @@ class Target:
     removals: Sequence[Created]
     tasks: Mapping[Identity, bool]
     """For each object that a later release has changed, whether it had run to completion by then."""
+    kept: Sequence[Result]
+    """The generated Secrets whose successors stay in use."""
 
 
-async def read_target(history: History, records: Sequence[Obj], number: int, requested: Options) -> Target:
+async def read_target(
+    history: History, records: Sequence[Obj], number: int, requested: Options, *, restores_secrets: bool
+) -> Target:
     """Return the state after one of an application's releases. Raises 404, 409 and 410.
 
     A release may have only some of the application's objects, as with `compose up SERVICE`. The others are taken from
@@ -45,7 +51,8 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
         raise ConflictError(f"release {number} is {record['status']['phase']}, so the cluster never had its state")
     target = await history.load(record)
     wanted = {result.identity for result in target.results}
-    manifests = [result.manifest for result in target.results]
+    restored = list(target.results)
+    since_then: list[Result] = []
     applied = [record for record in records if record["status"]["phase"] != Phase.UNDONE]
     removals: dict[Identity, Created] = {}
     changed: set[Identity] = set()
@@ -53,6 +60,7 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
     job_inputs: set[Identity] = set()
     for later in (record for record in applied if record["spec"]["number"] > number):
         plan = await history.load(later)
+        since_then += (result for result in plan.results if result.identity.group_kind == "Secret")
         job_inputs = _inputs_of_gated_jobs(plan) or job_inputs
         for index, change in plan.changes.items():
             result = plan.results[index]
@@ -69,13 +77,26 @@ async def read_target(history: History, records: Sequence[Obj], number: int, req
         found = [result for result in plan.results if result.identity in changed]
         inputs = set(needed_by(plan, found)) - wanted  # they may have been pruned since
         found += [result for result in plan.results if result.identity in inputs]
-        manifests += [result.manifest for result in found]
+        restored += found
         wanted |= {result.identity for result in found}
         changed -= wanted
+    renamed = {} if restores_secrets else rotated_secrets.successors(restored, since_then)
+    wanted |= {successor.identity for successor in renamed.values()}
+    manifests = rotated_secrets.with_successors(restored, renamed)
     removed = [
         created for identity, created in removals.items() if identity not in wanted and identity not in job_inputs
     ]
-    return Target(_options(target.options, requested, record), manifests, removed, tasks)
+    return Target(_options(target.options, requested, record), manifests, removed, tasks, _kept(renamed))
+
+
+def _kept(renamed: Mapping[Identity, Result]) -> list[Result]:
+    kept = []
+    for successor in renamed.values():
+        result = Result.of_unlisted(SECRETS, successor.identity)
+        result.action = "kept"
+        result.hint = f"the pods use it in place of an earlier Secret; {rotated_secrets.RESTORING}"
+        kept.append(result)
+    return kept
 
 
 def _inputs_of_gated_jobs(plan: Plan) -> set[Identity]:
@@ -112,10 +133,17 @@ def set_aside(plan: Plan, tasks: Mapping[Identity, bool], *, restores_secrets: b
         elif tasks.get(result.identity, is_finished_task(result.before)):
             result.action = "skipped"
             result.hint = "a rollback does not repeat a task that has completed"
-        elif result.identity.group_kind == "Secret" and not restores_secrets and _has_other_values(result):
+        elif result.identity.group_kind == "Secret" and not restores_secrets and rotated_secrets.has_changed(result):
+            if result.before:
+                rotated_secrets.check_keys(result, result.before)
             result.action = "kept"
-            result.hint = "it has changed since; --secrets (secrets=true) restores it"
+            result.hint = f"it has changed since; {rotated_secrets.RESTORING}"
             kept.append(result)
+        elif result.before == {} and _was_uploaded(plan, result):
+            raise ConflictError(
+                f"nothing was changed, because {result.label} was pruned, and the history lacks the files that were "
+                "uploaded to it; deploy the files of that release again"
+            )
         elif result.before and _holds_data(result.identity, result.before):
             result.action = "skipped"
             result.hint = "a rollback leaves data as it is"
@@ -146,6 +174,7 @@ def _holds_data(identity: Identity, stored: Obj) -> bool:
     )
 
 
-def _has_other_values(result: Result) -> bool:
-    stored = result.before
-    return stored is None or (bool(stored) and bool(settings.changed_keys(stored, result.manifest.obj)))
+def _was_uploaded(plan: Plan, result: Result) -> bool:
+    """Return whether a project lists a Secret without its content, which was too large for the request."""
+    is_secret = result.identity.group_kind == "Secret"
+    return is_secret and bool(plan.options.origin.record) and not keys_of(result.manifest.obj)

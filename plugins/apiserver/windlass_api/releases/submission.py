@@ -74,7 +74,9 @@ class Submission:
         number = record["spec"]["number"]
         while True:
             records = await self._settled_records(application)
-            target = await rollback.read_target(self._history, records, number, requested)
+            target = await rollback.read_target(
+                self._history, records, number, requested, restores_secrets=restores_secrets
+            )
             self._options = target.options
             results, ownership = await _checking(self._read(target.manifests))
             plan = await self._new_plan(results, rollback_to=number)
@@ -84,7 +86,7 @@ class Submission:
             rollback.mark_gates(plan)
             with suppress(KeyExistsError):
                 outcome = await self._release(_Survey(plan.results, ownership, application, records), plan)
-                outcome.results += kept
+                outcome.results += (*kept, *target.kept)
                 return outcome
 
     async def delete(self, manifests: Sequence[Manifest]) -> Outcome:

@@ -5,6 +5,7 @@ from functools import partial
 
 import click
 
+from windlass import WindlassError
 from windlass.cli.questions import confirm, is_interactive
 from windlass.cli.terminal import report
 from windlass.cli.toolkit.command import dry_run_option
@@ -58,6 +59,11 @@ def rollback(  # noqa: PLR0913 - one per option
     click.echo(f"Plan to return to {goal}, in namespace {application.namespace}:")
     show_results([result for result in plan if result.action != "unchanged"], dry_run=True)
     changes = [f"{result.label} {result.action}" for result in plan if result.action not in WITHOUT_CHANGE]
+    if not changes and number is None and any(result.action == "kept" and result.kind == "Secret" for result in plan):
+        raise WindlassError(
+            f"nothing was changed, because {goal} differs only in Secrets; restore them with --secrets, "
+            f"or name an earlier release of `windlass releases {application}`"
+        )
     if not changes:
         click.echo("No object would change.")
     if dry_run:

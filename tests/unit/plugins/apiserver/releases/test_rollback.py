@@ -4,7 +4,17 @@ import base64
 
 import pytest
 
-from tests.unit.plugins.apiserver.releases.conftest import actions, claim, hook, job, reads, secret, server, settings
+from tests.unit.plugins.apiserver.releases.conftest import (
+    actions,
+    claim,
+    declare,
+    hook,
+    job,
+    reads,
+    secret,
+    server,
+    settings,
+)
 from windlass.client.manifests import ApplySet, ReleaseOptions
 from windlass.errors import ConflictError
 
@@ -104,3 +114,48 @@ def test_a_rollback_to_a_partial_release_restores_the_pruned_settings_of_the_oth
     shop.release(server(2), settings("b", "settings-b"), server(1, "worker", **reads("settings-b")))
     shop.user.ok("delete configmap settings-a")
     assert actions(shop.roll_back(2)).items() >= {("worker", "configured"), ("settings-a", "created")}
+
+
+def test_a_generated_secret_returns_only_on_request(shop):
+    def release(version, name):
+        shop.release(server(version, **reads(name, "secretRef")), secret(str(version), name), prune=True)
+
+    def read_secret():
+        return shop.template()["spec"]["containers"][0]["envFrom"][0]["secretRef"]["name"]
+
+    leaked, rotated, latest = (f"password-{letter * 10}" for letter in "bcd")
+    release(1, leaked)
+    release(2, rotated)
+    assert actions(shop.roll_back(1))[rotated] == "kept"
+    assert (shop.image(), read_secret()) == ("shop:1", rotated)
+    release(4, latest)
+    shop.roll_back(3)
+    assert (shop.image(), read_secret()) == ("shop:1", latest)
+    shop.roll_back(1, restores_secrets=True)
+    assert read_secret() == leaked
+
+
+@pytest.mark.parametrize("names", [("password", "password"), ("password-bbbbbbbbbb", "password-cccccccccc")])
+def test_a_rollback_is_rejected_if_a_kept_secret_lacks_a_key(shop, names):
+    shop.release(server(1), secret("a", names[0]))
+    shop.release(server(2), secret("a", names[1]) | {"stringData": {"RENAMED": "a"}})
+    with pytest.raises(ConflictError, match="no longer has the keys PASSWORD"):
+        shop.roll_back(1)
+    assert shop.image() == "shop:2"
+    assert actions(shop.roll_back(1, restores_secrets=True))["web"] == "configured"
+
+
+def test_the_command_repeats_a_rollback_that_has_failed(shop):
+    shop.release(server(1, is_broken=True))
+    shop.release(server(2))
+    shop.roll_back(1, release=ReleaseOptions(records_readiness=True, timeout_seconds=0))
+    shop.user.wait("releases", "shop.3", lambda record: record["status"]["phase"] == "Failed")
+    assert "return to release 1 of shop" in shop.user.ok("rollback shop --dry-run")
+
+
+def test_a_rollback_does_not_restore_uploaded_files_as_empty(shop):
+    project = ApplySet("shop", prune=True, origin={"name": "shop"})
+    shop.release(server(1), declare("v1", "Secret", "files"), apply_set=project)
+    shop.release(server(2), apply_set=project)
+    with pytest.raises(ConflictError, match="secret/files was pruned"):
+        shop.roll_back(1)

@@ -99,9 +99,10 @@ def test_each_rollback_goes_further_back(shop):
 def test_a_changed_secret_returns_only_on_request(shop):
     shop.release(secret("old"))
     shop.release(secret("new"))
-    printed = shop.user.ok("rollback")
-    assert "secret/password kept (dry run): it has changed since; --secrets" in printed
-    assert printed.endswith("No object would change.\n")
+    done = shop.user("rollback")
+    assert "secret/password kept (dry run): it has changed since; --secrets" in done.out
+    assert (done.code, "differs only in Secrets" in done.err) == (1, True)
+    assert shop.user.ok("rollback 1").endswith("No object would change.\n")
     shop.user.ok("rollback --secrets")
     assert shop.user.get("secrets", "password")["data"] == {"PASSWORD": "b2xk"}
 

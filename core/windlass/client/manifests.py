@@ -28,7 +28,7 @@ WRITING_SECONDS = 1200.0
 """What a request may take besides its waits."""
 Files = str | bytes | Mapping[str, bytes]
 """The content of one file, or the contents of several by the names that errors should show."""
-_CONTINUES = "if the release has begun, the cluster continues it, and `windlass releases` shows the result"
+CONTINUES = "if the release has begun, the cluster continues it, and `windlass releases` shows the result"
 
 
 class ManifestError(WindlassError):
@@ -135,9 +135,8 @@ async def roll_back(  # noqa: PLR0913 - as above
     """Return to the Release with a name such as `shop.3`. The results and errors are those of `apply_manifests`."""
     params = {"dryRun": "All" if dry_run else "", "force": "true" if force else ""}
     params["secrets"] = "true" if restores_secrets else ""
-    return await _send(
-        client, HttpRequest("POST", path_of(RELEASES, namespace, name, "rollback")), b"", params, release
-    )
+    target = HttpRequest("POST", path_of(RELEASES, namespace, name, "rollback"))
+    return [replace(result, location=name) for result in await _send(client, target, b"", params, release)]
 
 
 async def delete_manifests(  # noqa: PLR0913 - as above
@@ -233,9 +232,9 @@ async def _follow(client: Client, request: HttpRequest, report: Callable[[str], 
                     report(orjson.loads(body[:end])["progress"])
                     del body[: end + 1]
         except UnavailableError as error:
-            raise UnavailableError(f"{error}; {_CONTINUES}") from None
+            raise UnavailableError(f"{error}; {CONTINUES}") from None
     if not body:
-        raise UnavailableError(f"the server has closed the connection; {_CONTINUES}")
+        raise UnavailableError(f"the server has closed the connection; {CONTINUES}")
     return HttpResponse(stream.status, stream.headers, bytes(body))
 
 

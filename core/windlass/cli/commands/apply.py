@@ -22,7 +22,7 @@ from windlass.cli.terminal import report
 from windlass.cli.toolkit.sending import Sender
 from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import Client
-from windlass.client.manifests import ObjectResult, ReleaseOptions
+from windlass.client.manifests import CONTINUES, ObjectResult, ReleaseOptions
 from windlass.errors import ConfigError
 
 APPLIED = ("created", "configured", "replaced", "ran", "unchanged")
@@ -81,6 +81,12 @@ def apply(  # noqa: PLR0913 - one per option
     results: list[ObjectResult] = []
     show = partial(report, err=bool(output))
 
+    progress: list[str] = []
+
+    def show_progress(line: str) -> None:
+        progress.append(line)
+        show(line)
+
     async def submit(client: Client, submission: Submission) -> list[ObjectResult]:
         sender = Sender(submission, namespace, connection.kubeconfig.namespace, dry_run=dry_run)
         if dry_run_value() == "client" and not prune:  # only the server knows what it would prune
@@ -90,7 +96,7 @@ def apply(  # noqa: PLR0913 - one per option
             records_readiness=wait,
             timeout_seconds=timeout,
             commit=commit_of(paths[0]),
-            report=show,
+            report=show_progress,
         )
         return await sender.apply(
             client, force=force_conflicts, field_manager=field_manager, include_object=output == "yaml", release=release
@@ -105,9 +111,16 @@ def apply(  # noqa: PLR0913 - one per option
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
         with ExitStack() as cleanup:
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
-            results.extend(connection.run_without_loop(partial(submit, submission=submission)))
+            try:
+                results.extend(connection.run_without_loop(partial(submit, submission=submission)))
+            except KeyboardInterrupt:
+                if not dry_run:
+                    report(f"note: {CONTINUES}", err=True)
+                raise
         _show(results, output, dry_run=dry_run, server_side=server_side)
-        if (wait or rollback_on_failure) and not dry_run:
+        # The server's verdict is final. One of the preceding release ignores the option, and reports no progress.
+        has_waited = (rollback_on_failure or submission.rolls_back_on_failure) and progress
+        if (wait or rollback_on_failure) and not (dry_run or has_waited):
             connection.run_without_loop(wait_for_results)
 
 

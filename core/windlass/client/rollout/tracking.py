@@ -17,6 +17,8 @@ WAIT_WARNING = "windlass.dev/wait-warning"
 SETTLE_SECONDS = 3.0
 """How long pods must stay ready. Without a readiness probe, a container is ready for a moment before each crash."""
 SETTLE_AFTER_CRASH_SECONDS = 15.0
+CAUTIOUS_SETTLE_SECONDS = 10.0
+"""The same for a container without a probe, if a later crash could no longer be undone."""
 
 # A crash loop fails after the first number of restarts, or the second while other workloads are still starting.
 MIN_RESTARTS = 2
@@ -31,8 +33,9 @@ STALLED_SECONDS = 30.0
 class Rollout:
     """What has been observed of one object's rollout."""
 
-    def __init__(self, target: ObjectResult) -> None:
+    def __init__(self, target: ObjectResult, *, is_cautious: bool = False) -> None:
         self.target = target
+        self._is_cautious = is_cautious
         self.progress = Progress("not checked yet")
         self.problems: list[Obj] = []
         self.finished = False
@@ -67,7 +70,9 @@ class Rollout:
         if self._stalled_since is not None and now - self._stalled_since >= STALLED_SECONDS:
             self.progress = Progress(f"{self.progress.message}; {stalled}", failed=True)
         self._ready_since = _since(self._ready_since, now, holds=self.progress.done)
-        settle = SETTLE_AFTER_CRASH_SECONDS if self._restarts else SETTLE_SECONDS
+        settle = CAUTIOUS_SETTLE_SECONDS if self._is_cautious and _lacks_probe(obj) else SETTLE_SECONDS
+        if self._restarts:
+            settle = SETTLE_AFTER_CRASH_SECONDS
         self.finished = self._ready_since is not None and (not self.progress.runs or now - self._ready_since >= settle)
 
     def observe_diagnosis(self, diagnosis: Obj, now: float) -> None:
@@ -109,6 +114,11 @@ class Rollout:
 def explain_all(heading: str, rollouts: Sequence[Rollout]) -> str:
     """Return the message of an error about these rollouts."""
     return "\n  ".join([heading, *(line for rollout in rollouts for line in rollout.explain())])
+
+
+def _lacks_probe(workload: Obj) -> bool:
+    spec = workload["spec"].get("template", workload).get("spec", {})
+    return any("readinessProbe" not in container for container in spec.get("containers", ()))
 
 
 def _key(problem: Obj) -> str:

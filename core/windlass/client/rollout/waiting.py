@@ -37,11 +37,13 @@ async def wait_until_ready(  # noqa: PLR0913 - each by keyword
     clock: Clock | None = None,
     warn: Report = _discard,
     shows_addresses: bool = True,
+    is_cautious: bool = False,
 ) -> None:
     """Return when workloads are available, Jobs complete and CRDs established.
 
     `report` receives each change, each cause of a failure, and with `shows_addresses` where the application responds.
     `warn` receives a line for each workload that still runs, and has the annotation `windlass.dev/wait-warning`.
+    With `is_cautious`, a container without a readiness probe must run for 10 seconds instead of 3.
     Raises RolloutError as soon as one rollout has failed, or at the timeout.
     """
     clock = clock or SystemClock()
@@ -49,7 +51,9 @@ async def wait_until_ready(  # noqa: PLR0913 - each by keyword
     diagnoser = Diagnoser(client, report)
     results = [result for result in results if result.action not in ("pruned", "kept", "absent", "ran", "skipped")]
     rollouts = [
-        Rollout(result) for result in results if result.error is None and (result.resource.group, result.kind) in KINDS
+        Rollout(result, is_cautious=is_cautious)
+        for result in results
+        if result.error is None and (result.resource.group, result.kind) in KINDS
     ]
     try:
         if late := await _Wait(client, diagnoser, report, clock).until(rollouts, deadline):

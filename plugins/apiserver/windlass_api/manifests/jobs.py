@@ -54,13 +54,21 @@ async def check_replacement(subrequests: Subrequests, result: Result) -> None:
     params = [("dryRun", "All"), ("fieldValidation", "Strict")]
     path = path_of(result.resource, result.namespace)
     response = await subrequests.send(HttpRequest("POST", path, params, {"Content-Type": JSON}, orjson.dumps(obj)))
-    created: Obj = orjson.loads(response.body)
-    created["metadata"]["name"] = name
-    del created["metadata"]["generateName"]
+    created = _as_if_named(response.body, name, uid)
     result.applied = created
     result.action = "replaced"
     result.replaces = uid
     result.warnings += warnings_in(response.headers)
+
+
+def _as_if_named(body: bytes, name: str, uid: str) -> Obj:
+    """Return a dry run's object with the stored name and UID, also in its labels, so that `diff` shows real changes."""
+    metadata = orjson.loads(body)["metadata"]
+    for generated, stored in ((metadata["name"], name), (metadata["uid"], uid)):
+        body = body.replace(orjson.dumps(generated), orjson.dumps(stored))
+    created: Obj = orjson.loads(body)
+    del created["metadata"]["generateName"]
+    return created
 
 
 async def delete_replaced(subrequests: Subrequests, result: Result) -> None:

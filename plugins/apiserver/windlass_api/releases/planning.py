@@ -53,6 +53,8 @@ class Planner:
         for hook in hooks:
             if not is_different:
                 _skip(hook, "nothing has changed")
+            elif hook.runs_as_hook and hook.before and jobs.is_running(hook):
+                hook.error = ConflictError("the hook is still running from an earlier release; wait, or delete it")
             elif hook.runs_as_hook and not hook.error:
                 await self._check_run(hook)
         await run_pass(plan.results, self._record_changes)
@@ -87,8 +89,6 @@ class Planner:
     async def _check_run(self, hook: Result) -> None:
         with hook.recording_errors():
             if hook.before and not hook.replaces:
-                if jobs.is_running(hook):
-                    raise ConflictError("the hook is still running from an earlier release; wait, or delete it")
                 await jobs.check_replacement(self._subrequests, hook)
             hook.action = "ran"
 

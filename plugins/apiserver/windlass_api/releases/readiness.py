@@ -12,7 +12,13 @@ Report = Callable[[str], None]
 
 
 async def wait_for(
-    subrequests: Subrequests, results: Iterable[Result], clock: Clock, seconds: float, report: Report
+    subrequests: Subrequests,
+    results: Iterable[Result],
+    clock: Clock,
+    seconds: float,
+    report: Report,
+    *,
+    is_cautious: bool = False,
 ) -> None:
     """Return when workloads are available and Jobs are complete. Raises RolloutError."""
     targets = [
@@ -31,7 +37,13 @@ async def wait_for(
         if result.resource is not None
     ]
     await wait_until_ready(
-        subrequests.client, targets, timeout_seconds=round(seconds), report=report, clock=clock, shows_addresses=False
+        subrequests.client,
+        targets,
+        timeout_seconds=round(seconds),
+        report=report,
+        clock=clock,
+        shows_addresses=False,
+        is_cautious=is_cautious,
     )
 
 

@@ -143,7 +143,14 @@ class Release:
         result.action = "ran" if planned == "ran" else result.action
 
     async def _wait(self, results: Sequence[Result]) -> None:
-        await readiness.wait_for(self._subrequests, results, self._clock, self.remaining_seconds, self.report)
+        await readiness.wait_for(
+            self._subrequests,
+            results,
+            self._clock,
+            self.remaining_seconds,
+            self.report,
+            is_cautious=self.plan.options.rolls_back_on_failure,
+        )
 
     async def _delete_hooks(self, hooks: Sequence[Result]) -> None:
         """Obey their deletion policies. A hook that stays is replaced by the next release."""
@@ -173,6 +180,7 @@ class Release:
             return results
 
     async def _fail(self, failure: Exception) -> None:
+        self.failure = str(failure)
         step = self.plan.steps[self._step]
         undoes = step.is_preliminary or self.plan.options.rolls_back_on_failure or isinstance(failure, RejectedError)
         for index in self.plan.changes.keys() - self._written:
@@ -180,7 +188,6 @@ class Release:
             self.plan.results[index].hint = ""
         if any(result.runs_as_hook for result in self._pick(step.awaits)):
             await self._clean_up_after_hook(step)
-        self.failure = str(failure)
         await self.journal.save(phase=Phase.UNDOING if undoes else Phase.FAILED, message=_without_logs(self.failure))
 
     async def _clean_up_after_hook(self, step: Step) -> None:
@@ -194,6 +201,8 @@ class Release:
                     continue
                 progress = progress_of(hook.before)
                 hook.action = hook.action if progress.done else "failed"
+                if jobs.is_running(hook):
+                    self.failure += f"\n{hook.label} still runs; the next release must wait for it, or for its deletion"
                 if hook.timing.is_deleted_on_failure and progress.failed:
                     hooks.append(hook)
         await self._delete_hooks(hooks)

@@ -29,6 +29,7 @@ UNSCHEDULABLE = "update_config: {failure_action: rollback}, placement: {constrai
 def up(project, monkeypatch):  # noqa: F811
     monkeypatch.setattr("windlass.client.rollout.waiting.POLL_SECONDS", 0.05)
     monkeypatch.setattr("windlass.client.rollout.tracking.SETTLE_SECONDS", 0)
+    monkeypatch.setattr("windlass.client.rollout.tracking.CAUTIOUS_SETTLE_SECONDS", 0)
     write("compose.yaml", SHOP)
 
     def release(tag, line="up -d --wait"):

@@ -102,4 +102,5 @@ class Shop:
 def shop(user, monkeypatch):  # noqa: F811
     monkeypatch.setattr("windlass.client.rollout.waiting.POLL_SECONDS", 0.02)
     monkeypatch.setattr("windlass.client.rollout.tracking.SETTLE_SECONDS", 0)
+    monkeypatch.setattr("windlass.client.rollout.tracking.CAUTIOUS_SETTLE_SECONDS", 0)
     return Shop(user)

@@ -155,7 +155,9 @@ def test_a_hook_that_cannot_start_gives_way_but_a_running_one_does_not(shop):
     assert actions(shop.apply(server(1), hook(2, seconds=600), release=at_once))["web"] == "skipped"
     shop.user.wait("jobs", "migrate", lambda job: job["status"].get("ready"))
     for version in (2, 3):
-        assert actions(shop.apply(server(1), hook(version, seconds=600))) == {"web": "skipped", "migrate": "failed"}
+        results = shop.apply(server(1), hook(version, seconds=600))
+        assert actions(results) == {"web": "skipped", "migrate": "failed"}
+        assert "still running" in str(results[1].error)
     assert shop.image("migrate", "jobs") == "shop:2"
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from tests.support.waiting import wait_until
 from tests.unit.plugins.apiserver.releases.conftest import (
+    EXIT_CODE,
+    RUN_SECONDS,
     actions,
     claim,
     declare,
@@ -170,3 +172,12 @@ def test_only_the_caller_sees_the_log_of_a_failure(shop, monkeypatch):
     assert "hunter2" in str(shop.apply(server(1, is_broken=True), release=FAIL_AT_ONCE)[-1].error)
     recorded = shop.user.get("releases", "shop.1")["status"]["message"]
     assert ("It has crashed." in recorded, "hunter2" in recorded) == (True, False)
+
+
+def test_a_worker_that_crashes_soon_after_its_start_is_undone(shop, monkeypatch):
+    monkeypatch.setattr("windlass.client.rollout.tracking.CAUTIOUS_SETTLE_SECONDS", 30)
+    crashing = server(2)
+    crashing["spec"]["template"]["metadata"]["annotations"] = {RUN_SECONDS: "0.5", EXIT_CODE: "1"}
+    shop.release(server(1))
+    shop.apply(crashing, release=ReleaseOptions(rolls_back_on_failure=True, timeout_seconds=4))
+    assert (shop.phases(), shop.image()) == (["Applied", "Undone"], "shop:1")

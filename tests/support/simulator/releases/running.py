@@ -127,11 +127,15 @@ class Shop:
         earlier = numbers[:-1] or numbers
         number = earlier[int(step.chance * len(earlier))]
         files = self._released[number]
+        command = ["rollback", "shop", str(number), "--yes"]
         secret = checks.stored_objects(self._api, self._namespace).get(("Secret", files.secret_name))
         if secret and "--secrets" not in step.options:
             values = {key: base64.b64decode(value).decode() for key, value in secret["data"].items()}
+            if files.secrets.keys() - values.keys():  # the pods would miss a key, so the user has to choose
+                self._run_to_its_end(command, should_fail=True)
+                return files, [*command, "--secrets"]
             files = replace(files, secrets=values)
-        return files, ["rollback", "shop", str(number), "--yes"]
+        return files, command
 
     def _edit_by_hand(self, disturbance):
         files = self._current

@@ -81,6 +81,16 @@ async def test_a_full_namespace_loses_the_releases_without_a_set_first(api, monk
     assert set(await phases(api)) == {"shop.1", "shop.2"}
 
 
+async def test_a_full_namespace_keeps_the_releases_in_progress_and_the_newest(api, monkeypatch):
+    monkeypatch.setattr(history, "RELEASES_PER_NAMESPACE", 1)
+    request = await start_migration(api)
+    for value in "ab":
+        await release(api, config_map(value=value), query="applySet=other")
+    assert await phases(api) == {"shop.1": "Running", "other.2": "Applied"}
+    await end_job(api)
+    await until(api, lambda: asyncio.sleep(0, request.done()))
+
+
 async def test_the_record_names_every_image(api):
     volumes = [{"name": "model", "image": {"reference": "model:1"}}, {"name": "scratch", "emptyDir": {}}]
     await release(api, server(1, pod={"volumes": volumes, "initContainers": [{"name": "init", "image": "init:1"}]}))

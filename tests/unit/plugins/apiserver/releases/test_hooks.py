@@ -2,7 +2,16 @@
 
 import pytest
 
-from tests.unit.plugins.apiserver.releases.conftest import actions, declare, hook, job, reads, server, settings
+from tests.unit.plugins.apiserver.releases.conftest import (
+    RUN_SECONDS,
+    actions,
+    declare,
+    hook,
+    job,
+    reads,
+    server,
+    settings,
+)
 from windlass.client.manifests import ReleaseOptions
 from windlass.errors import BadRequestError
 
@@ -178,3 +187,15 @@ def test_an_annotation_that_cannot_be_obeyed_is_rejected(shop, annotations):
     with pytest.raises(BadRequestError, match=r"unknown event|whole number"):
         shop.apply(server(1), job(1, annotations=annotations))
     assert shop.names("deployments") == set()
+
+
+def test_a_pod_that_is_a_hook_is_not_replaced_while_it_runs(shop):
+    def pod(version):
+        spec = {"restartPolicy": "Never", "containers": [{"name": "main", "image": f"shop:{version}"}]}
+        return declare("v1", "Pod", "migrate", {ARGO: "PreSync", RUN_SECONDS: "600"}, spec=spec)
+
+    at_once = ReleaseOptions(timeout_seconds=0)
+    shop.apply(server(1), pod(1), release=at_once)
+    running = shop.user.wait("pods", "migrate", lambda pod: pod["status"]["phase"] == "Running")
+    assert "still running" in str(shop.apply(server(1), pod(2), release=at_once)[1].error)
+    assert shop.user.get("pods", "migrate")["metadata"]["uid"] == running["metadata"]["uid"]

@@ -159,3 +159,33 @@ def test_a_rollback_does_not_restore_uploaded_files_as_empty(shop):
     shop.release(server(2), apply_set=project)
     with pytest.raises(ConflictError, match="secret/files was pruned"):
         shop.roll_back(1)
+
+
+def test_an_undone_release_does_not_decide_which_secret_is_current(shop):
+    good, undone = "password-bbbbbbbbbb", "password-cccccccccc"
+    for version in (1, 2):
+        shop.release(server(version, **reads(good, "secretRef")), secret("a", good))
+    failing = ReleaseOptions(rolls_back_on_failure=True, timeout_seconds=0)
+    shop.apply(server(3, is_broken=True, **reads(undone, "secretRef")), secret("b", undone), release=failing)
+    shop.release(server(4))
+    shop.roll_back(1)
+    assert shop.template()["spec"]["containers"][0]["envFrom"] == reads(good, "secretRef")["envFrom"]
+
+
+def test_a_secret_is_renamed_only_in_its_own_namespace(shop):
+    old, new = "password-bbbbbbbbbb", "password-cccccccccc"
+    elsewhere = settings(old, shop.user.namespace)
+    elsewhere["metadata"]["namespace"] = "default"
+    shop.release(server(1), secret("a", old), elsewhere)
+    shop.release(server(2), secret("b", new), elsewhere)
+    assert actions(shop.roll_back(1))[shop.user.namespace] == "unchanged"
+    assert shop.names("secrets") == {old, new}
+
+
+def test_without_a_set_another_tools_object_of_the_same_name_stays(shop):
+    shop.release(server(1), apply_set=None)
+    shop.release(server(2), settings("ours"), apply_set=None)
+    name = next(name for name in shop.names("releases") if name.endswith(".2"))
+    shop.user.cluster.delete("configmaps", "settings", shop.user.namespace)
+    shop.release(settings("theirs"), apply_set=None, field_manager="other")
+    assert actions(shop.roll_back(1, application=name.removesuffix(".2")))["settings"] == "kept"

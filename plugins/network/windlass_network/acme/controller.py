@@ -25,6 +25,7 @@ from windlass_network.acme.plan import (
     is_wildcard,
     patterns_of,
     requested,
+    without_covered,
 )
 from windlass_network.ingress.model import served_by_us
 
@@ -113,7 +114,7 @@ class AcmeController:
             raise
 
     async def _with_solvers(self, wanted: Request) -> Request:
-        """Return a request with its solvers, and without the wildcards that have none. Raises UndecidedError."""
+        """Return a request with its solvers, and only the hosts to order. Raises UndecidedError."""
         if self._solvers is None:
             return wanted
         secret = wanted.secret
@@ -131,7 +132,8 @@ class AcmeController:
                 "namespace. windlass-dns needs a DNSZone that lists the namespace in wildcardNamespaces"
             )
             self._report(wanted, "Warning", "CertificateSkipped", message)
-        hosts = tuple(host for host in wanted.hosts if host not in declined)
+        hosts = without_covered([host for host in wanted.hosts if host not in declined])
+        solvers = {host: name for host, name in solvers.items() if host in hosts}
         holders = frozenset(holder for holder in wanted.holders if holder.partition("/")[2] not in declined)
         return replace(wanted, hosts=hosts, holders=holders, solvers=solvers)
 

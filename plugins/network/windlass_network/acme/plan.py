@@ -78,6 +78,12 @@ def patterns_of(host: str) -> tuple[str, str]:
     return host, f"*.{host.partition('.')[2]}"
 
 
+def without_covered(hosts: Sequence[str]) -> tuple[str, ...]:
+    """Leave out the hosts that a wildcard among them covers. Let's Encrypt rejects an order that has both."""
+    wildcards = set(filter(is_wildcard, hosts))
+    return tuple(host for host in hosts if is_wildcard(host) or patterns_of(host)[1] not in wildcards)
+
+
 def find_blocking_ingress(ingress: ObjView, host: str, claimants: Sequence[ObjView], *, is_holder: bool) -> str:
     """Return the key of an Ingress of another namespace that keeps this one from a certificate for a host, or ''.
 

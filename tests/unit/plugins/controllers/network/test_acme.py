@@ -496,6 +496,21 @@ async def test_a_solver_presents_its_hosts_during_the_validation(world, solver):
     assert solver.calls == [("present", *hosts), ("finish",), ("remove", *hosts)]
 
 
+async def test_an_order_leaves_out_the_hosts_that_its_wildcard_covers(world, solver):
+    solver.accepted.add("shop.a.example")
+    await world.client.create(INGRESSES, ingress("web", "*.a.example", "shop.a.example", "x.shop.a.example"))
+    await world.reported("CertificateIssued")
+    assert [hosts for _time, hosts in world.orders] == [("*.a.example", "x.shop.a.example")]
+    assert solver.calls[0] == ("present", "*.a.example")
+
+
+@pytest.mark.usefixtures("solver")
+async def test_a_declined_wildcard_covers_no_host(world):
+    await world.client.create(INGRESSES, ingress("web", "*.b.example", "shop.b.example"))
+    await world.reported("CertificateIssued")
+    assert [hosts for _time, hosts in world.orders] == [("shop.b.example",)]
+
+
 async def test_a_solvers_failure_backs_off_and_cleans_up(world, solver):
     solver.errors["present"] = WindlassError("the zone is down")
     await world.client.create(INGRESSES, ingress("web", "*.a.example"))

@@ -66,6 +66,12 @@ def service(name, hosts, *, namespace="default", service_type="LoadBalancer"):
     return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
 
 
+def with_external_dns(obj, prefix="external-dns.alpha.kubernetes.io", **values):
+    """Add external-dns's annotations to an object."""
+    obj["metadata"].setdefault("annotations", {}).update({f"{prefix}/{name}": value for name, value in values.items()})
+    return obj
+
+
 def set_address(cluster, resource, name, *addresses, namespace="default"):
     """Write an object's status as an ingress or a load balancer would."""
     status = {"status": {"loadBalancer": {"ingress": [{"ip": address} for address in addresses]}}}

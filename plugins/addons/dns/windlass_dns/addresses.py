@@ -46,6 +46,13 @@ def is_address(text: str) -> bool:
     return True
 
 
+def is_target(text: str) -> bool:
+    """Return whether a record can lead to text. A mistyped address is no name, and an address has no scope."""
+    if is_address(text):
+        return "%" not in text
+    return is_host(text) and not is_wildcard(text) and not text.rpartition(".")[2].isdecimal()
+
+
 def split_server(text: str) -> tuple[str, int]:
     """Return the host and the port of `HOST`, `HOST:PORT` or `[IPV6]:PORT`. Raises ValueError."""
     if is_address(text):

@@ -8,9 +8,9 @@ from windlass import Obj
 from windlass.apis.resources import EVENTS, INGRESSES, SECRETS, SERVICES
 from windlass.objects import annotations_of
 from windlass_diagnosis import Check, Problem
-from windlass_dns.claims import Claim, annotation_errors, claims_of_ingress, claims_of_service
+from windlass_dns.claims import INGRESS, SERVICE, Claim, annotation_errors, claims_of_ingress, claims_of_service
 from windlass_dns.events import NOTICES, REJECTED
-from windlass_dns.names import ACME_ANNOTATION, CONFLICT, FAILED, HOSTS_ANNOTATION, ZONES
+from windlass_dns.names import ACME_ANNOTATION, CONFLICT, FAILED, ZONES
 from windlass_dns.zones import domain_of, entries_of
 
 THIRD_PARTY_ACME_ANNOTATION = "kubernetes.io/tls-acme"
@@ -66,10 +66,10 @@ async def _is_resolved(obj: Obj, host: str, warning: Obj, cluster: Any) -> bool:
     return False
 
 
-def examine_annotation(service: Obj, _cluster: object) -> Iterator[Problem]:
-    """Yield a warning for each mistake in a Service's annotation."""
-    for error in annotation_errors(service):
-        fix = f"List host names in `{HOSTS_ANNOTATION}` of a LoadBalancer Service, separated by commas."
+def examine_annotations(kind: str, obj: Obj, _cluster: object) -> Iterator[Problem]:
+    """Yield a warning for each mistake in the annotations of a Service or an Ingress."""
+    for error in annotation_errors(kind, obj):
+        fix = "Correct the annotation. Separate its values with commas."
         yield Problem("InvalidAnnotation", f"It gets no DNS record: {error}.", fix, severity="warning")
 
 
@@ -92,5 +92,6 @@ CHECKS = (
     Check("DNS zones", ZONES, examine_zone),
     Check("DNS records of ingresses", INGRESSES, partial(examine_hosts, claims_of_ingress)),
     Check("DNS records of services", SERVICES, partial(examine_hosts, claims_of_service)),
-    Check("DNS annotations", SERVICES, examine_annotation),
+    Check("DNS annotations", SERVICES, partial(examine_annotations, SERVICE)),
+    Check("DNS annotations of ingresses", INGRESSES, partial(examine_annotations, INGRESS)),
 )

@@ -3,15 +3,25 @@
 import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 
 from windlass import ControllerContext, NotFoundError, Obj, ObjView
 from windlass.apis.resources import INGRESSES, SECRETS, SERVICES
 from windlass.client import KeyedLoop, own_key, split_key
 from windlass.objects import annotations_of, is_being_deleted
-from windlass_dns.claims import Claim, annotation_errors, claims_of_ingress, claims_of_service
+from windlass_dns.claims import (
+    API_VERSIONS,
+    INGRESS,
+    SERVICE,
+    Claim,
+    annotation_errors,
+    claims_of_ingress,
+    claims_of_service,
+    is_annotated,
+)
 from windlass_dns.events import REJECTED, HostEvents
 from windlass_dns.identity import confirm_identity
-from windlass_dns.names import FINALIZER, HOSTS_ANNOTATION, NEEDS_PLUGIN_ANNOTATION, PLUGIN, SECRET_NAMESPACE, ZONES
+from windlass_dns.names import FINALIZER, NEEDS_PLUGIN_ANNOTATION, PLUGIN, SECRET_NAMESPACE, ZONES
 from windlass_dns.owners import find_owners
 from windlass_dns.session import Registrations, Sessions
 from windlass_dns.tenancy import Allocation, allocate
@@ -26,7 +36,7 @@ ANNOTATED = "dns-annotated"
 
 
 class DnsController:
-    """Two loops: one syncs zones, and one reports mistakes in the annotations of Services."""
+    """Two loops: one syncs zones, and one reports mistakes in annotations."""
 
     def __init__(self, context: ControllerContext, registrations: Registrations) -> None:
         self._context = context
@@ -39,7 +49,7 @@ class DnsController:
         self._ingresses = informer(INGRESSES)
         self._services = informer(SERVICES)
         self._secrets = informer(SECRETS, metadata_only=True)
-        self._services.add_index(ANNOTATED, lambda service: ["yes"] if _annotated_key(service) else [])
+        self._services.add_index(ANNOTATED, lambda service: ["yes"] if is_annotated(service) else [])
 
         self._syncs = KeyedLoop(
             PLUGIN, context.clock, workers=CONCURRENT_ZONES, gather_seconds=lambda _domain: GATHER_SECONDS
@@ -49,7 +59,8 @@ class DnsController:
         self._syncs.feed(self._services, self._zones_for_service, optional=True)
         self._syncs.feed(self._secrets, self._zones_with_secret, among=self._zones)
         self._checks = KeyedLoop(f"{PLUGIN}-annotations", context.clock, workers=1)
-        self._checks.feed(self._services, _annotated_key, optional=True)
+        self._checks.feed(self._services, partial(_annotated_key, SERVICE), optional=True)
+        self._checks.feed(self._ingresses, partial(_annotated_key, INGRESS), optional=True)
         self._checks.feed(self._zones, lambda _zone: ())
 
     async def run(self) -> None:
@@ -63,7 +74,7 @@ class DnsController:
         return {*map(domain_of, self._zones.list()), *self._workers}
 
     def _zones_for_service(self, service: ObjView) -> Iterable[str]:
-        return self._all_zones(service) if _annotated_key(service) else ()
+        return self._all_zones(service) if is_annotated(service) else ()
 
     def _zones_with_secret(self, secret: ObjView) -> list[str]:
         if secret["metadata"]["namespace"] != SECRET_NAMESPACE:
@@ -135,22 +146,24 @@ class DnsController:
             await self._client.patch(ZONES, domain_of(zone), {"metadata": metadata})
 
     async def _check(self, key: str) -> float | None:
-        service = self._services.get(*split_key(key))
-        if service is None:
+        kind, _, name = key.partition(":")
+        informer = self._services if kind == SERVICE else self._ingresses
+        obj = informer.get(*split_key(name))
+        if obj is None or not is_annotated(obj):
             return None
-        errors = annotation_errors(service)
-        for claim in claims_of_service(service):
-            if zone_for_host(claim.host, self._zones.list()) is None:
+        errors = annotation_errors(kind, obj)
+        for claim in claims_of_service(obj) if kind == SERVICE else claims_of_ingress(obj):
+            is_only_named = claim.wants_records and not claim.is_served
+            if is_only_named and zone_for_host(claim.host, self._zones.list()) is None:
                 errors.append(f"host {claim.host}: no DNSZone contains it")
+        subject = {**obj, "apiVersion": API_VERSIONS[kind], "kind": kind}
         for message in errors:
-            self._context.recorder.event(
-                {**service, "apiVersion": "v1", "kind": "Service"}, "Warning", REJECTED, message
-            )
-        return HostEvents.REPEAT_SECONDS if _annotated_key(service) else None
+            self._context.recorder.event(subject, "Warning", REJECTED, message)
+        return HostEvents.REPEAT_SECONDS
 
 
-def _annotated_key(service: ObjView) -> list[str]:
-    return own_key(service) if HOSTS_ANNOTATION in (service["metadata"].get("annotations") or ()) else []
+def _annotated_key(kind: str, obj: ObjView) -> list[str]:
+    return [f"{kind}:{key}" for key in own_key(obj)] if is_annotated(obj) else []
 
 
 def _is_empty(zone: ObjView) -> bool:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from windlass import Clock, ObjView
 from windlass.client import EventRecorder
 from windlass.objects import is_being_deleted
-from windlass_dns.claims import INGRESS, Claim
+from windlass_dns.claims import API_VERSIONS, Claim
 from windlass_dns.names import CONFLICT, FAILED, NO_ADDRESS, PENDING, PUBLISHED, RESERVED, UNMANAGED
 from windlass_dns.tenancy import Allocation
 from windlass_dns.zones import domain_of, entries_of
@@ -42,7 +42,7 @@ class HostEvents:
             key = claim.obj["metadata"]["uid"], claim.host
             previous, since = self._reported.get(key, (None, now))
             if notice != previous or (notice[0] == "Warning" and now - since >= self.REPEAT_SECONDS):
-                api_version = "networking.k8s.io/v1" if claim.kind == INGRESS else "v1"
+                api_version = API_VERSIONS[claim.kind]
                 self._recorder.event({**claim.obj, "apiVersion": api_version, "kind": claim.kind}, *notice)
                 since = now
             reported[key] = notice, since

@@ -8,6 +8,8 @@ SECRET_NAMESPACE = "kube-system"  # noqa: S105
 FINALIZER = "dns.windlass.dev/records"
 """Keeps a DNSZone until its records are removed."""
 HOSTS_ANNOTATION = "dns.windlass.dev/hosts"
+EXTERNAL_DNS_PREFIXES = ("external-dns.kubernetes.io", "external-dns.alpha.kubernetes.io")
+"""Of external-dns's annotations since and before its release 0.22. The first that an object has counts."""
 OVERRIDE_ANNOTATION = "dns.windlass.dev/override-wildcard"
 ACME_ANNOTATION = "windlass.dev/tls-acme"
 NEEDS_PLUGIN_ANNOTATION = "windlass.dev/needs-plugin"

@@ -15,8 +15,6 @@ from windlass_dns.session import Session
 from windlass_dns.surroundings import Delegation, Wildcard, find_delegation, find_foreign_wildcard, hidden_by
 from windlass_dns.zones import domain_of, is_delegated, is_trusted, owner_of
 
-NO_ADDRESS_YET = "its status.loadBalancer has no address yet"
-
 
 @dataclass(frozen=True, slots=True)
 class Desired:
@@ -27,6 +25,7 @@ class Desired:
     wants_records: bool
     is_ingress: bool
     overrides_wildcard: bool = False
+    has_chosen_targets: bool = False
 
 
 class Outcome(NamedTuple):
@@ -43,11 +42,19 @@ def desired_for(host: str, claims: Collection[Claim], zone: ObjView) -> Desired:
     override = zone["spec"].get("ingressAddresses")
     targets: set[str] = set()
     for claim in publishing:
-        targets.update(override if override and claim.kind == INGRESS else claim.targets)
+        is_overridden = override and claim.kind == INGRESS and not claim.has_chosen_targets
+        targets.update(override if is_overridden else claim.targets)
     is_ingress = any(claim.kind == INGRESS for claim in claims)
     namespace = next(iter(claims)).namespace
     overrides = any(map(overrides_wildcard, claims))
-    return Desired(namespace, records_for(host, targets), bool(publishing), is_ingress, overrides)
+    is_chosen = any(claim.has_chosen_targets for claim in publishing)
+    return Desired(namespace, records_for(host, targets), bool(publishing), is_ingress, overrides, is_chosen)
+
+
+def _why_no_address(desired: Desired) -> str:
+    if desired.has_chosen_targets:
+        return "its annotation with targets is invalid"
+    return "its status.loadBalancer has no address yet"
 
 
 class Publisher:
@@ -84,7 +91,7 @@ class Publisher:
         if desired.wants_records and not desired.records:
             # The records stay: an ingress that restarts has no address for a moment, and resolvers cache an absence.
             certifiable = self._may_certify(desired, found)
-            return Outcome(NO_ADDRESS, NO_ADDRESS_YET, certifiable)
+            return Outcome(NO_ADDRESS, _why_no_address(desired), certifiable)
         if not desired.wants_records:
             await self._clear(found)
             return self._reserved(desired, found)
@@ -118,7 +125,7 @@ class Publisher:
     def _covered(self, host: str, desired: Desired, wildcard: Wildcard) -> Outcome:
         """Such a host is never certifiable, because a challenge below it would hide the wildcard too."""
         if desired.wants_records and not desired.records:
-            return Outcome(NO_ADDRESS, NO_ADDRESS_YET, certifiable=False)
+            return Outcome(NO_ADDRESS, _why_no_address(desired), certifiable=False)
         served = f"the wildcard {wildcard.name} serves it with {describe(wildcard.records)}"
         way = (
             f"a namespace in spec.wildcardNamespaces of DNSZone {domain_of(self._zone)} can set the annotation "
@@ -185,7 +192,9 @@ class Publisher:
 
     def _may_certify(self, desired: Desired, found: Survey) -> bool:
         """Return whether a certificate cannot be used to pose as a host that is served elsewhere."""
-        leads_here = found.foreign <= desired.records or bool(found.own)
+        # An annotation can repeat the address of anybody's host.
+        cluster_records = frozenset() if desired.has_chosen_targets else desired.records
+        leads_here = found.foreign <= cluster_records or bool(found.own)
         return desired.is_ingress and (leads_here or is_trusted(desired.namespace, self._zone))
 
     def _find_obstacle(self, host: str, wanted: Collection[Record], found: Survey) -> str:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from windlass import ObjView
 from windlass_dns.addresses import wildcards_over
-from windlass_dns.claims import INGRESS, Claim
+from windlass_dns.claims import Claim
 from windlass_dns.zones import domain_of, entries_of, why_denied, zone_for_host
 
 MAX_ZONE_HOSTS = 2000
@@ -58,7 +58,7 @@ def allocate(domain: str, zones: Collection[ObjView], claims: Sequence[Claim]) -
     held = {claim for claim in placed if (claim.host, claim.namespace) in recorded and not denials[claim]}
     holders = _Overlaps(held)
     # An Ingress serves its hosts even without a record from here, so a denied one still keeps others from them.
-    serving = [claim for claim in placed if not denials[claim] or (claim.kind == INGRESS and claim.wants_records)]
+    serving = [claim for claim in placed if not denials[claim] or claim.is_served]
     contenders = _Overlaps(claim for claim in serving if not holders.rival_of(claim))
 
     allocation = Allocation()

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.support.dns_zones import ADDRESS, DOMAIN, a_record, ingress, service, set_address, zone
+from tests.support.dns_zones import ADDRESS, DOMAIN, a_record, ingress, service, set_address, with_external_dns, zone
 from windlass import ApiError
 from windlass.apis.resources import INGRESSES, SERVICES
 from windlass.client import Informer
@@ -300,6 +300,17 @@ def test_a_wrong_zone_reports_its_error_before_any_host_needs_it(world, spec, ex
 def test_a_service_whose_host_is_in_no_zone_is_told(world):
     world.apply(service("db", "db.elsewhere.test"))
     assert "no DNSZone contains it" in world.events("DNSHostRejected")
+
+
+def test_external_dns_annotations_are_obeyed_and_their_mistakes_reported(world):
+    database = with_external_dns(service("db", ""), hostname=f"db.{DOMAIN}", target="lb.example.net")
+    del database["metadata"]["annotations"]["dns.windlass.dev/hosts"]
+    web = with_external_dns(ingress("web", "rule.elsewhere.test"), hostname=f"{SHOP},a_b,shop.elsewhere.test")
+    world.apply(zone(ingressAddresses=[ADDRESS]), database, web)
+    assert world.provider.addresses() == {f"db.{DOMAIN} CNAME lb.example.net", f"{SHOP} A {ADDRESS}"}
+    assert "host shop.elsewhere.test: no DNSZone contains it" in world.events("DNSHostRejected")
+    assert "rule.elsewhere.test" not in world.events("DNSHostRejected")
+    assert "'a_b' in external-dns" in str(problems(world, kind="ingress", namespace="default", name="web"))
 
 
 def test_invalid_zones_are_rejected(world):

@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from tests.support.dns_zones import ADDRESS, DOMAIN, MemoryProvider, a_record, ingress, zone
+from tests.support.dns_zones import ADDRESS, DOMAIN, MemoryProvider, a_record, ingress, with_external_dns, zone
 from windlass import DriverRegistration
 from windlass.clock import SystemClock
 from windlass_dns import ProviderError, Record
@@ -187,6 +187,13 @@ async def test_a_host_that_loses_its_rule_loses_its_records(provider):
 async def test_only_a_trusted_namespace_may_certify_a_host_that_leads_elsewhere(wants_records, namespace, expected):
     provider = MemoryProvider(a_record(HOST, OTHER_ADDRESS))
     assert (await publish(provider, namespace=namespace, wants_records=wants_records)).certifiable is expected
+
+
+async def test_a_target_that_repeats_a_third_party_address_gets_no_certificate():
+    claims = claims_of_ingress(with_external_dns(ingress("web", HOST, namespace="team"), target=OTHER_ADDRESS))
+    provider = MemoryProvider(a_record(HOST, OTHER_ADDRESS))
+    outcome = await publisher(provider).publish(HOST, desired_for(HOST, claims, zone()))
+    assert (outcome.state, outcome.certifiable) == ("Unmanaged", False)
 
 
 @pytest.mark.parametrize(("host", "is_published"), [(HOST, True), (f"x.sub.{DOMAIN}", False), ("x.other.test", False)])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.dns_zones import DOMAIN, ingress, service, zone
+from tests.support.dns_zones import DOMAIN, ingress, service, with_external_dns, zone
 from windlass_dns import tenancy
 from windlass_dns.claims import annotation_errors, claims_of_ingress, claims_of_service
 from windlass_dns.solver import _is_accepted
@@ -28,6 +28,14 @@ def annotation(namespace, host):
     return claims_of_service(service("web", host, namespace=namespace))
 
 
+def service_hostname(namespace, host):
+    return claims_of_service(with_external_dns(service("web", "", namespace=namespace), hostname=host))
+
+
+def ingress_hostname(namespace, host):
+    return claims_of_ingress(with_external_dns(ingress("web", namespace=namespace), hostname=host))
+
+
 def tls_entry(namespace, host):
     return claims_of_ingress(ingress("web", namespace=namespace, secured=[host]))
 
@@ -37,7 +45,7 @@ def granted(zones, claims, domain=DOMAIN):
     return {(claim.namespace, host) for host, found in allocation.granted.items() for claim in found}
 
 
-@pytest.mark.parametrize("claim", [rule, annotation, tls_entry])
+@pytest.mark.parametrize("claim", [rule, annotation, service_hostname, ingress_hostname, tls_entry])
 @pytest.mark.parametrize(
     ("held", "wanted"),
     [(SHOP, SHOP), (SHOP, WILDCARD), (WILDCARD, SHOP), (f"x.{SHOP}", WILDCARD), (WILDCARD, f"*.{SHOP}")],
@@ -66,7 +74,8 @@ def test_a_rejected_claim_does_not_block_the_holder_of_the_wildcard():
 
 
 @pytest.mark.parametrize(
-    ("claim", "expected"), [(rule, set()), (annotation, {("a", SHOP)}), (tls_entry, {("a", SHOP)})]
+    ("claim", "expected"),
+    [(rule, set()), (annotation, {("a", SHOP)}), (ingress_hostname, {("a", SHOP)}), (tls_entry, {("a", SHOP)})],
 )
 def test_an_unlisted_namespace_keeps_only_what_its_ingress_serves(claim, expected):
     assert granted([holding(namespaces=[])], claim("unlisted", SHOP) + annotation("a", SHOP)) == expected
@@ -115,13 +124,13 @@ def test_a_new_host_does_not_displace_a_held_one_at_the_limit(monkeypatch, limit
 def test_an_annotation_cannot_name_what_is_no_host(host):
     obj = service("web", f"{host}, {SHOP.upper()}.")
     assert [claim.host for claim in claims_of_service(obj)] == [SHOP]
-    assert "is no host name" in annotation_errors(obj)[0]
+    assert "is no host name" in annotation_errors("Service", obj)[0]
 
 
 def test_the_annotation_needs_a_load_balancer():
     obj = service("web", SHOP, service_type="ClusterIP")
     assert claims_of_service(obj) == []
-    assert "is not LoadBalancer" in annotation_errors(obj)[0]
+    assert "is not LoadBalancer" in annotation_errors("Service", obj)[0]
 
 
 def test_a_tls_host_gets_records_only_if_its_challenge_would_hide_it_from_the_wildcard():

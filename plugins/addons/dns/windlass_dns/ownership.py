@@ -9,7 +9,7 @@ import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from windlass_dns.addresses import is_wildcard
+from windlass_dns.addresses import is_wildcard, is_within
 from windlass_dns.provider import Record
 
 ADDRESS_TYPES = ("A", "AAAA", "CNAME")
@@ -57,13 +57,23 @@ def survey(host: str, records: Collection[Record], texts: Iterable[Record], owne
             continue
         record = Record(host, found["type"], found["value"])
         if found["owner"] in owners:
-            markers[text] = record
+            markers[text] = _as_stored(record, records)
         else:
             other_owners.add(found["owner"])
             claimed_by_others.add(record)
     addresses = frozenset(record for record in records if record.type in ADDRESS_TYPES)
     own = addresses.intersection(markers.values()) - claimed_by_others
     return Survey(markers, sorted(other_owners), own, addresses - own, frozenset(records))
+
+
+def _as_stored(marked: Record, records: Collection[Record]) -> Record:
+    """Return the record of a marker. A vendor appends the zone to a CNAME that was written without a final dot."""
+    if marked.type == "CNAME":
+        for record in records:
+            is_longer = record.type == "CNAME" and record.value.startswith(f"{marked.value}.")
+            if is_longer and is_within(marked.name, record.value.removeprefix(f"{marked.value}.")):
+                return record
+    return marked
 
 
 def describe(records: Iterable[Record]) -> str:

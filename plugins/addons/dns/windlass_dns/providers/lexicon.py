@@ -4,6 +4,7 @@ Their modules run in a process of their own (`lexicon_process.py`). They set no 
 and some take credentials from the environment, the home directory or a cloud's metadata service.
 """
 
+import base64
 import json
 import os
 import re
@@ -11,13 +12,12 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 from windlass_dns.provider import ProviderError, Record, Zone
 
 TIMEOUT_SECONDS = 90
-PROGRAM = Path(__file__).with_name("lexicon_process.py")
+PROGRAM = "import sys; sys.path += sys.argv[1:]; from windlass_dns.providers.lexicon_process import main; main()"
 ENVIRONMENT = {
     "HOME": os.devnull,
     "NETRC": os.devnull,
@@ -28,9 +28,14 @@ UNSUPPORTED = {
     "auto": "name the vendor itself",
     "ddns": "use the provider rfc2136",
     "localzone": "it edits a file on the manager's machine",
+    "namecheap": (
+        "its API can only replace the whole zone, which turns off dynamic DNS records and undoes concurrent changes. "
+        "Move the zone, or delegate a subdomain, to another vendor"
+    ),
     "oci": "it reads credentials from the manager's machine",
     "transip": "it reads its key from the manager's machine",
 }
+HETZNER_CONSOLE_TOKEN_LENGTH = 32
 
 
 class Lexicon:
@@ -45,6 +50,7 @@ class Lexicon:
         options = {key: value for key, value in zone.options.items() if key != "vendor"}
         if any(value.startswith("file::") for value in options.values()):
             raise ProviderError("an option cannot name a file: put its content into the Secret, after base64::")
+        options = _adjusted(vendor, options)
         self._settings = {"vendor": vendor, "domain": zone.domain, "ttl": zone.ttl_seconds, "options": options}
         self._process: subprocess.Popen[str] | None = None
 
@@ -64,17 +70,7 @@ class Lexicon:
                 process.kill()
 
     def _call(self, **request: Any) -> Any:
-        if self._process is None:
-            self._process = subprocess.Popen(  # noqa: S603
-                [sys.executable, "-I", PROGRAM],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.DEVNULL,
-                env=ENVIRONMENT,
-                cwd="/",
-                text=True,
-            )
-        line = _exchange(self._process, json.dumps({**self._settings, **request, "timeout": TIMEOUT_SECONDS}))
+        line = self._send(json.dumps({**self._settings, **request, "timeout": TIMEOUT_SECONDS}))
         if not line:
             self.close()
             raise ProviderError(f"lexicon exited, or {self._settings['vendor']} took more than {TIMEOUT_SECONDS} s")
@@ -82,6 +78,33 @@ class Lexicon:
         if "error" in response:
             raise ProviderError(response["error"], retry_after_seconds=response["retry_after"])
         return response["records"]
+
+    def _send(self, line: str) -> str:
+        if self._process is None:
+            self._process = subprocess.Popen(  # noqa: S603
+                [sys.executable, "-I", "-c", PROGRAM, *filter(None, sys.path)],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                env=ENVIRONMENT,
+                cwd="/",
+                text=True,
+            )
+        return _exchange(self._process, line)
+
+
+def _adjusted(vendor: str, options: dict[str, str]) -> dict[str, str]:
+    """Return the options for a vendor's module. Reject those that would make it use an API that is not supported."""
+    if vendor == "hetzner" and len(options.get("auth_token", "")) == HETZNER_CONSOLE_TOKEN_LENGTH:
+        raise ProviderError("auth_token is for Hetzner's retired DNS Console: create an API token in Hetzner Console")
+    if vendor == "gandi":
+        if options.get("api_protocol", "rest") != "rest":
+            raise ProviderError("only Gandi's LiveDNS is supported: remove the option api_protocol")
+        return options | {"api_protocol": "rest"}
+    account = options.get("auth_service_account_info", "")
+    if vendor == "googleclouddns" and account.startswith("{"):  # the key's file, as Google issues it
+        return options | {"auth_service_account_info": f"base64::{base64.b64encode(account.encode()).decode()}"}
+    return options
 
 
 def _exchange(process: subprocess.Popen[str], line: str) -> str:

@@ -116,6 +116,15 @@ async def test_records_that_somebody_adds_to_a_published_host_stay(provider):
     assert provider.records == added
 
 
+@pytest.mark.parametrize(("suffix", "is_repaired"), [(DOMAIN, True), ("cdn.test", False)])
+async def test_a_cname_to_which_the_vendor_appended_the_zone_is_repaired(suffix, is_repaired):
+    alias = Record(HOST, "CNAME", "lb.example.net")
+    stored = alias._replace(value=f"{alias.value}.{suffix}")
+    provider = MemoryProvider(stored, marker_for(alias, "one"))
+    await publish(provider, alias.value)
+    assert provider.records == ({alias, marker_for(alias, "one")} if is_repaired else {stored})
+
+
 async def test_a_record_that_somebody_replaces_is_given_up(provider):
     await publish(provider, ADDRESS)
     provider.records ^= {a_record(HOST), a_record(HOST, OTHER_ADDRESS)}

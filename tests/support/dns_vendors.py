@@ -4,6 +4,8 @@
 Lists have short pages, so that a client that reads only the first one misses records.
 """
 
+# ruff: noqa: RUF012 - the classes' tables are never changed
+
 import base64
 import io
 import json
@@ -484,7 +486,7 @@ class Azure(Vendor):
 @cache
 def service_account():
     """Return the JSON file of a Google service account that does not exist."""
-    key = rsa.generate_private_key(65537, 1024)  # noqa: S505 - each request loads it
+    key = rsa.generate_private_key(65537, 1024)
     pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     return json.dumps({"client_email": f"made-up@{DOMAIN}", "private_key": pem.decode(), "project_id": "p"})
 
@@ -576,7 +578,7 @@ class Route53(Vendor):
         return f"<R><ResourceRecordSets>{''.join(map(self._of, page))}</ResourceRecordSets>{tail}</R>"
 
     def change(self, request):
-        for change in fromstring(request.body).iterfind(".//{*}Change"):  # noqa: S314
+        for change in fromstring(request.body).iterfind(".//{*}Change"):
             action = change.findtext("{*}Action")
             label = label_of(change.findtext(".//{*}Name").replace("\\052", "*"))
             record_type = change.findtext(".//{*}Type")

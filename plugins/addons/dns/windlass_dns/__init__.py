@@ -1,7 +1,8 @@
 """Publishes DNS records for Ingresses and LoadBalancer Services, and answers DNS-01 challenges.
 
-Four rules keep it from harming a zone that it shares with people and with other clusters:
+Five rules keep it from harming a zone that it shares with people and with other clusters:
 
+- A provider gets no real name before it has performed each operation on names of a trial (`trial.py`).
 - A host belongs to one namespace (`claims.py`, `tenancy.py`). A DNSZone's status lists the holders.
 - A record is removed only if a TXT record, its *marker*, names it and this cluster (`ownership.py`). Nothing is
   concluded from what a list lacks, and a zone is never listed as a whole.

@@ -36,7 +36,7 @@ class Claim:
 
 
 def claims_of_ingress(ingress: ObjView) -> list[Claim]:
-    """Return the claims of an Ingress's rules, its aliases, its annotation, and the hosts of its automatic certificates."""
+    """Return the claims of an Ingress's rules, aliases, annotation and automatic certificates."""
     spec = ingress.get("spec") or {}
     annotations = annotations_of(ingress)
     served = {rule["host"] for rule in spec.get("rules") or () if rule.get("host")}
@@ -131,7 +131,7 @@ def _words(text: str) -> list[str]:
 
 
 def _targets_of(obj: ObjView) -> list[str]:
-    """A wrong annotation gives none: the status may have an address that must not be published."""
+    """Return none for a wrong annotation: the status may have an address that must not be published."""
     annotated = _annotated_targets(obj)
     if annotated:
         return [] if _target_mistake(annotated) else annotated

@@ -25,6 +25,7 @@ from windlass_dns.names import FINALIZER, NEEDS_PLUGIN_ANNOTATION, PLUGIN, SECRE
 from windlass_dns.owners import find_owners
 from windlass_dns.session import Registrations, Sessions
 from windlass_dns.tenancy import Allocation, allocate
+from windlass_dns.trial import trial_of
 from windlass_dns.zone_sync import ZoneSync
 from windlass_dns.zones import change_status, domain_of, entries_of, zone_for_host
 
@@ -168,7 +169,8 @@ def _annotated_key(kind: str, obj: ObjView) -> list[str]:
 
 def _is_empty(zone: ObjView) -> bool:
     """Return whether a deleted zone has nothing left to remove."""
-    return bool(zone["spec"].get("keepRecords")) or not (entries_of(zone, "hosts") or entries_of(zone, "challenges"))
+    has_records = entries_of(zone, "hosts") or entries_of(zone, "challenges") or trial_of(zone).get("hasRecords")
+    return bool(zone["spec"].get("keepRecords")) or not has_records
 
 
 def _forget_hidden(status: Obj) -> None:

@@ -115,6 +115,16 @@ class Publisher:
             await self._clear(await self._survey(host))
         return delegation
 
+    async def withdraw(self, host: str) -> None:
+        """Give up a host that was claimed without seeing its records, so that its markers prove nothing.
+
+        A marked address beside others of its type was added by this cluster. Any other may have been there before.
+        """
+        found = await self._survey(host)
+        shared_types = {record.type for record in found.own} & {record.type for record in found.foreign}
+        await self._session.change(remove=found.own if shared_types else ())
+        await self._session.change(remove=found.markers)
+
     async def _find_protected_wildcard(self, host: str, desired: Desired, found: Survey) -> Wildcard | None:
         if found.everything or found.markers:
             return None  # the name exists, so no wildcard serves it

@@ -20,7 +20,7 @@ from windlass.kinds import (
     Strategy,
     invalid,
 )
-from windlass_dns.addresses import is_address, is_host, is_wildcard, split_server
+from windlass_dns.addresses import is_address, is_host, is_wildcard, is_within, split_server
 from windlass_dns.names import ALL_NAMESPACES, FINISHED, PENDING, PUBLISHED, STATES, ZONES
 
 
@@ -41,6 +41,10 @@ class ZoneSpec(ObjectSchema):
         Str("An IP address, or a single host name."),
     )
     ttl_seconds = Int("The TTL of new records.", default=300, minimum=1, maximum=86400)
+    trial_domain = Str(
+        "The name below which the provider is tried, for credentials that may change only a part of the zone. "
+        "The default is the zone's domain."
+    )
     delegated_domains = ListOf(
         "Other domains, whose `_acme-challenge` names are CNAMEs into this zone. Their hosts get only certificates.",
         Str("A domain."),
@@ -87,6 +91,14 @@ class ChallengeStatus(ObjectSchema):
     error = Str("Why the last attempt failed.")
 
 
+class TrialStatus(ObjectSchema):
+    """The trial of the provider's operations, which comes before any other change."""
+
+    name = Str("The trial's records are at and below this name.", required=True)
+    has_records = Bool("Whether some of them may exist.")
+    passed = Str("A digest of the settings with which the trial has passed.")
+
+
 class ZoneStatus(ObjectSchema):
     """What the cluster has in a zone."""
 
@@ -94,6 +106,7 @@ class ZoneStatus(ObjectSchema):
     authorities = ListOf("The CAs of the cluster that has this ID.", Str("The start of a digest."))
     observed_generation = Int("The generation that the hosts were checked against.")
     error = Str("Why the zone cannot be changed.")
+    trial = Nested("The trial of the provider.", TrialStatus)
     hosts = ListOf("The hosts that namespaces hold.", HostStatus)
     rejected = ListOf("The first of the hosts that were rejected.", Rejection)
     challenges = ListOf("The challenges of current orders.", ChallengeStatus)
@@ -124,11 +137,14 @@ class ZoneStrategy(Strategy):
     )
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Return the mistakes in the lists of `spec`."""
-        return list(_mistakes(obj["spec"]))
+        """Return the mistakes in the names and addresses of `spec`."""
+        return list(_mistakes(obj["metadata"].get("name", ""), obj["spec"]))
 
 
-def _mistakes(spec: Obj) -> Iterator[FieldError]:
+def _mistakes(zone_name: str, spec: Obj) -> Iterator[FieldError]:
+    trial_domain = spec.get("trialDomain")
+    if trial_domain and not (_is_name(trial_domain) and is_within(trial_domain, zone_name)):
+        yield invalid("spec.trialDomain", trial_domain, f"must be a name in {zone_name}, without a final dot")
     if ALL_NAMESPACES in spec.get("wildcardNamespaces", ()):
         yield invalid("spec.wildcardNamespaces", ALL_NAMESPACES, "must list each namespace by name")
     for domain in spec.get("delegatedDomains", ()):

@@ -41,10 +41,13 @@ class Session:
         records = await self._call(lambda: {normalized(record) for record in provider.list_records(name)})
         return {record for record in records if record.name == name}
 
-    async def change(self, *, remove: Collection[Record] = (), add: Collection[Record] = ()) -> None:
-        """Change records of one name, and check the result. BIND, for one, silently drops a conflicting CNAME."""
+    async def change(self, *, remove: Collection[Record] = (), add: Collection[Record] = ()) -> set[Record]:
+        """Change records of one name, and return those that it then has. Without a change, return none.
+
+        The result is checked: BIND, for one, silently drops a conflicting CNAME.
+        """
         if not remove and not add:
-            return
+            return set()
         provider = await self._connect()
         await self._call(lambda: provider.change_records(sorted(remove), sorted(add)))
         name = min([*remove, *add]).name
@@ -54,6 +57,7 @@ class Session:
             raise ProviderError(f"the provider accepted {missing} for {name}, but does not list it")
         if not found.isdisjoint(remove):
             raise ProviderError(f"the provider still lists {describe(found.intersection(remove))} for {name}")
+        return found
 
     async def close(self) -> None:
         """Let the provider release what it has opened."""

@@ -16,6 +16,7 @@ from windlass_dns.schedule import Schedule
 from windlass_dns.session import Session, Sessions
 from windlass_dns.surroundings import find_delegation
 from windlass_dns.tenancy import Allocation
+from windlass_dns.trial import Trial, digest_of, trial_of
 from windlass_dns.zones import change_status, domain_of, entries_of, owner_of
 
 CHECK_SECONDS = 3600.0
@@ -27,6 +28,8 @@ VALIDATION_SECONDS = 600.0
 """A challenge that outlasts its propagation by this much was left by a manager that stopped."""
 ACCESS = "/access"
 """The key of the task that finds wrong credentials before any host needs them."""
+TRIAL = "/trial"
+"""The key of the task for which all others wait."""
 Edit = Callable[[Obj], None]
 
 
@@ -74,6 +77,9 @@ class ZoneSync:
             **({} if allocation is None else _host_tasks(zone, allocation)),
             ACCESS: _Task(None, _check_access, lambda _error, _status: None),
         }
+        digest = digest_of(zone, secret_version)
+        if _needs_trial(zone, digest):
+            tasks = {TRIAL: _Task(digest, partial(self._try_provider, digest), lambda _error, _status: None)}
         due = self._schedule.due({key: task.goal for key, task in tasks.items()})
         if due:
             zone = await self._run(zone, {key: tasks[key] for key in due[:BATCH]})
@@ -94,8 +100,9 @@ class ZoneSync:
         async with self._sessions.open(zone) as session:
             batch = _Batch(zone, session, journal, self._events)
             for key, task in tasks.items():
+                is_zone_task = key in (ACCESS, TRIAL)
                 try:
-                    if is_failing and key != ACCESS:
+                    if is_failing and not is_zone_task:
                         await _check_access(batch)
                         is_failing = False
                     edit, again_seconds = await task.run(batch)
@@ -103,7 +110,7 @@ class ZoneSync:
                     last_error = str(error) or "the provider failed without a message"
                     edits.append(partial(task.on_error, last_error))
                     self._schedule.failed(key, task.goal)
-                    outage = error if is_failing or key == ACCESS else await _find_outage(batch, error)
+                    outage = error if is_failing or is_zone_task else await _find_outage(batch, error)
                     if outage is None:
                         continue
                     zone_error = str(outage) or last_error
@@ -119,6 +126,17 @@ class ZoneSync:
         if zone_error:  # the host that failed may be deleted, and then only this task can clear the error
             self._schedule.make_due(ACCESS)
         return zone
+
+    async def _try_provider(self, digest: str, batch: _Batch) -> tuple[Edit, float]:
+        trial = Trial(self._client, batch.session, batch.zone)
+        if _has_blind_apex(batch.zone):
+            await Publisher(batch.session, batch.zone, batch.journal.touch).withdraw(domain_of(batch.zone))
+            await change_status(self._client, domain_of(batch.zone), partial(_reset_host, domain_of(batch.zone)))
+        if is_being_deleted(batch.zone):
+            await trial.clean_up()
+        else:
+            await trial.run(digest)
+        return lambda _status: None, 0.0
 
     async def _store(self, zone: ObjView, error: str, edits: list[Edit]) -> Obj:
         def apply(status: Obj) -> None:
@@ -168,6 +186,29 @@ def _record(zone: ObjView, allocation: Allocation | None, status: Obj) -> None:
         {"name": host, "namespace": namespace, "message": reason}
         for host, namespace, reason in rejected[:MAX_REJECTIONS]
     ]
+
+
+def _needs_trial(zone: ObjView, digest: str) -> bool:
+    """Return whether the trial is due. A deleted zone gets no new one, but may have to finish one."""
+    if is_being_deleted(zone):
+        return bool(trial_of(zone).get("hasRecords")) or _has_blind_apex(zone)
+    return trial_of(zone).get("passed") != digest
+
+
+def _has_blind_apex(zone: ObjView) -> bool:
+    """Return whether the apex has failed with a marker in a zone without a trial.
+
+    0.6.0 left it so at vendors whose apex it could not list, and whose third-party addresses it therefore did not see.
+    """
+    if trial_of(zone) or zone["spec"]["provider"] != "lexicon":
+        return False
+    entries = _matching(zone["status"], "hosts", "name", domain_of(zone))
+    return any(one["state"] == FAILED and not one.get("certifiable") and not one.get("untouched") for one in entries)
+
+
+def _reset_host(host: str, status: Obj) -> None:
+    for entry in _matching(status, "hosts", "name", host):
+        entry.update(state=PENDING, message="")
 
 
 def _explain_deletion(now: str, status: Obj) -> None:

@@ -85,8 +85,9 @@ def test_a_host_that_changes_hands_does_not_keep_the_old_address(published):
 
 
 def test_a_new_leader_removes_what_an_interrupted_one_left(world):
+    world.apply(zone(ingressAddresses=[ADDRESS]))
     world.provider.writes_left = 1
-    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("web", SHOP))
+    world.apply(ingress("web", SHOP))
     assert len(world.provider.records) == 1
     world.change_leader()
     world.provider.writes_left = None
@@ -233,8 +234,9 @@ def test_a_zones_error_ends_although_the_host_that_met_it_is_deleted(published):
 def test_a_host_is_not_untouched_when_its_first_marker_is_written(world, monkeypatch):
     """The status that a crash during the batch would leave."""
     monkeypatch.setattr("windlass_dns.journal.Journal.settle", lambda _journal, _status: None)
+    world.apply(zone(ingressAddresses=[ADDRESS]))
     world.provider.writes_left = 1
-    world.apply(zone(ingressAddresses=[ADDRESS]), ingress("web", SHOP))
+    world.apply(ingress("web", SHOP))
     assert "untouched" not in status_of(world)["hosts"][0]
 
 
@@ -320,6 +322,7 @@ def test_invalid_zones_are_rejected(world):
         "delegatedDomains": ["*.example.net"],
         "nameservers": ["ns:0"],
         "resolvers": ["ns.example.net"],
+        "trialDomain": "example.net",
     }
     for field, value in mistakes.items():
         with pytest.raises(ApiError, match=f"spec.{field}"):

@@ -8,9 +8,11 @@ import pytest
 
 from tests.support import dns_vendors
 from tests.support.dns_vendors import DOMAIN, full, intercept
+from tests.support.dns_zones import ingress, zone
 from windlass_dns import ProviderError, Record, Zone
-from windlass_dns.providers import vendors
-from windlass_dns.providers import lexicon_process
+from windlass_dns.names import ZONES
+from windlass_dns.ownership import marker_for
+from windlass_dns.providers import lexicon_process, vendors
 from windlass_dns.providers.lexicon import Lexicon
 from windlass_dns.testing import ProviderConformance
 
@@ -93,7 +95,11 @@ def only(*names):
 
 @only("Route53", "Azure", "Google")
 def test_an_alias_or_a_routing_policy_is_listed_and_never_changed(vendor, provider):
-    special = {"Route53": {"is_alias": True}, "Azure": {"targetResource": {"id": "/lb"}}, "Google": {"routingPolicy": {}}}
+    special = {
+        "Route53": {"is_alias": True},
+        "Azure": {"targetResource": {"id": "/lb"}},
+        "Google": {"routingPolicy": {}},
+    }
     vendor.seed("shop", "A", "lb.example.net", **special[type(vendor).__name__])
     assert [record.type for record in provider.list_records(full("shop"))] == ["A"]
     with pytest.raises(ProviderError, match="is an alias or has a routing policy"):
@@ -171,6 +177,58 @@ def test_a_write_at_namecheap_would_change_a_third_party_record(vendor):
     module = lexicon_process._build({"vendor": "namecheap", "domain": DOMAIN, "ttl": 300, "options": {}})
     module.create_record("A", full("shop"), OURS)
     assert vendor.find("home")[0].extra == {}
+
+
+@pytest.fixture
+def apply_zone(world, vendor, monkeypatch):
+    monkeypatch.setattr(Lexicon, "_send", InProcess._send)
+    obj = zone(DOMAIN, provider="lexicon", options=vendor.options, ingressAddresses=[OURS])
+    return lambda *others: world.apply(obj, *others)
+
+
+def states(world):
+    return {entry["name"]: entry["state"] for entry in world.cluster.get(ZONES, DOMAIN)["status"]["hosts"]}
+
+
+def test_a_zone_passes_its_trial_spares_the_apex_and_leaves_nothing(world, vendor, apply_zone):
+    before = deepcopy(vendor.rows)
+    apply_zone(ingress("web", DOMAIN, full("*.apps")))
+    assert states(world) == {DOMAIN: "Conflict", full("*.apps"): "Published"}
+    assert (vendor.served("@", "A"), vendor.served("*.apps", "A")) == ([THEIRS], [OURS])
+    world.cluster.delete(ZONES, DOMAIN)
+    world.cluster.advance(5)
+    assert vendor.rows == before
+
+
+@only("DigitalOcean")
+@pytest.mark.parametrize(
+    ("marked", "entry", "is_deleted", "expected"),
+    [
+        (OURS, {"state": "Failed"}, False, [THEIRS]),
+        (OURS, {"state": "Failed"}, True, [THEIRS]),
+        (THEIRS, {"state": "Failed"}, True, [THEIRS]),
+        (OURS, {"state": "Failed", "certifiable": True}, False, [OURS, OURS, THEIRS]),
+        (OURS, {"state": "Published"}, False, [OURS, OURS, THEIRS]),
+    ],
+)
+def test_an_apex_that_was_claimed_unseen_is_given_back(
+    world, vendor, apply_zone, *, marked, entry, is_deleted, expected
+):
+    """0.6.0 wrote a marker, and added its address again at each retry."""
+    vendor.is_read_only = True
+    apply_zone(ingress("web", DOMAIN))
+    vendor.is_read_only = False
+    marker = marker_for(Record(DOMAIN, "A", marked), world.cluster.get(ZONES, DOMAIN)["status"]["owner"])
+    vendor.seed("_windlass", "TXT", marker.value)
+    if marked == OURS:
+        vendor.seed("@", "A", OURS, OURS)
+    status = {"status": {"trial": None, "hosts": [{"name": DOMAIN, "namespace": "default", **entry}]}}
+    world.cluster.run(lambda client: client.patch(ZONES, DOMAIN, status, subresource="status"))
+    if is_deleted:
+        world.cluster.delete(ZONES, DOMAIN)
+    world.cluster.advance(30)
+    assert vendor.served("@", "A") == expected
+    assert bool(vendor.find("_windlass")) is (OURS in expected)
 
 
 class TestAnyVendor:

@@ -144,18 +144,19 @@ class Machine:
             assert process.returncode == 0, f"the command on {self.name} has failed:\n{output}"
         return output
 
-    def _start(self, command, log):
-        assert self.is_on, f"{self.name} is off"
+    @property
+    def entrance(self):
+        """The start of a command line that runs on the machine."""
         pid = self._unshare.pid
         enter = ("nsenter", f"--target={pid}", "--net", "--mount", "--uts", f"--pid=/proc/{pid}/ns/pid_for_children")
-        variables = {
-            "HOME": str(self.disk),
-            "WINDLASS_DATA_DIR": str(self.data_dir),
-            "WINDLASS_LOG_ROOT": str(self.disk / "log"),
-        }
+        variables = (f"HOME={self.disk}", f"WINDLASS_DATA_DIR={self.data_dir}", f"WINDLASS_LOG_ROOT={self.disk}/log")
+        return (*enter, "env", f"--chdir={self.disk}", *variables)
+
+    def _start(self, command, log):
+        assert self.is_on, f"{self.name} is off"
         return subprocess.Popen(
-            [*enter, "env", f"--chdir={self.disk}", *command],
-            env=os.environ | QUICK_JVM | variables,
+            [*self.entrance, *command],
+            env=os.environ | QUICK_JVM,
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,

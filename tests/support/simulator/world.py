@@ -57,7 +57,7 @@ class World:
     def nodes(self):
         return [self.machines[name] for name in CONTROL_PLANES + WORKERS if name in self.facts]
 
-    def new_machine(self, name):
+    def new_machine(self, name, installation_of=None):
         """Boot a machine with an empty disk. It has the address of its destroyed namesake, if there was one."""
         if name not in self.machines:
             self.machines[name] = Machine(self._new_host(name), self.root)
@@ -65,7 +65,7 @@ class World:
         machine.format_disk()
         machine.power_on()
         if self.installation:
-            self._install(machine)
+            self._install(machine, installation_of or self.machines.get("first", machine))
         return machine
 
     def _new_host(self, name):
@@ -73,10 +73,10 @@ class World:
             return self.internet.behind(self.internet.nat("nat"), name, 2)
         return self.internet.server(name)
 
-    def _install(self, machine):
-        """Give a machine a virtual environment of its own, with the release that the cluster runs."""
+    def _install(self, machine, member):
+        """Give a machine a virtual environment of its own, with the release that a member of the cluster runs."""
         prefix = machine.disk / "environment"
-        source = self.installation if machine is self.first else self.first.file(prefix)
+        source = self.installation if machine is member else member.file(prefix)
         shell("cp", "--archive", source, machine.file(prefix))
         machine.sync()
         machine.python = prefix / "bin/python"

@@ -70,6 +70,15 @@ async def load(backend: Backend, target: Target, *, fresh: bool) -> Current | No
     )
 
 
+async def confirm(backend: Backend, target: Target, current: Current) -> None:
+    """Like `Current.require_fresh`, but without a retry if the store has this very object."""
+    if current.fresh:
+        return
+    stored = await load(backend, target, fresh=True)
+    if stored is None or stored.revision != current.revision or stored.defaulted:
+        current.require_fresh()
+
+
 async def _converted(kind: KindDefinition, stored: envelope.Envelope) -> envelope.Envelope:
     if kind.conversion is not None:
         await kind.conversion.prepare((stored.obj,))

@@ -23,7 +23,7 @@ from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.registry.backend import Backend
 from windlass.registry.commit import commit_delete, commit_update
 from windlass.registry.conversion import with_conversions
-from windlass.registry.current import Current, attempt, load
+from windlass.registry.current import Current, attempt, confirm, load
 from windlass.registry.errors import conflict, invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
 from windlass.registry.generic.create import create
@@ -261,7 +261,7 @@ async def _commit(
         await commit_delete(backend, context, target, current, operation="UPDATE")
         return Written(new.encode(), gone=True)
     if new == current.stored and not current.defaulted:
-        current.require_fresh()
+        await confirm(backend, target, current)
         return Written(new.encode())
     return Written(await commit_update(backend, context, target, new, current))
 

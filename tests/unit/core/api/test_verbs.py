@@ -1,8 +1,11 @@
 """Create, get, update, patch, delete on the generic handler."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
+
+from windlass.registry.generic import update
 
 CMS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -99,6 +102,16 @@ async def test_generation_counts_changes_of_the_spec_only(api, make):
     assert labelled["metadata"]["generation"] == 1
     scaled = await api.patch(f"{DEPLOYMENTS}/web", {"spec": {"replicas": 5}})
     assert scaled["metadata"]["generation"] == 2
+
+
+async def test_an_update_that_changes_nothing_is_admitted_once(api, make, monkeypatch):
+    stored = await api.ok("POST", "/api/v1/namespaces/default/configmaps", make.config_map())
+    path = f"/api/v1/namespaces/default/configmaps/{stored['metadata']['name']}"
+    await api.get(path)
+    admit = AsyncMock(wraps=update.validate)
+    monkeypatch.setattr(update, "validate", admit)
+    assert await api.ok("PUT", path, stored) == stored
+    assert admit.await_count == 1
 
 
 async def test_an_update_that_changes_nothing_writes_nothing(api, make):

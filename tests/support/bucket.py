@@ -61,7 +61,7 @@ class _Handler(QuietHandler):
         if self.server.mtimes.get(key):
             headers[MTIME] = self.server.mtimes[key]
         wanted = re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", ""))
-        if wanted is None:
+        if wanted is None or self.server.ignores_range():
             self.reply(200, content, headers)
             return
         first = int(wanted[1])
@@ -102,6 +102,7 @@ class Bucket(ThreadingHTTPServer):
         self.log = []
         self.is_full = False
         self.before_listing = lambda: None
+        self.ignores_range = lambda: False
 
     def handle_error(self, *_):
         """rclone drops the connection of a download that it does not finish."""

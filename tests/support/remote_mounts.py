@@ -7,6 +7,7 @@ from tests.support.bucket import serving_bucket
 from tests.support.remote_storage import PASSWORD, RcloneServer, cleaned_up, mounted_share
 from tests.support.sites import shell
 from tests.support.waiting import wait_until
+from windlass_storage.remote.filesystem.server import DIRECTORY_MARKER
 from windlass_storage.remote.rclone.mounts import RcloneService
 from windlass_storage.remote.service import Staging
 from windlass_storage.remote.share import Share
@@ -68,7 +69,8 @@ class InBucket(Volume):
 
     def files(self):
         objects = self.bucket.objects.items()
-        return {key.removeprefix(f"{DATA}/"): content for key, content in objects if key.startswith(f"{DATA}/")}
+        files = {key: content for key, content in objects if not key.endswith(f"/{DIRECTORY_MARKER}")}
+        return {key.removeprefix(f"{DATA}/"): content for key, content in files.items() if key.startswith(f"{DATA}/")}
 
     def fill(self):
         self.bucket.is_full = True

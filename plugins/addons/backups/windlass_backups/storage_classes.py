@@ -24,11 +24,6 @@ def is_rclone_volume(volume: ObjView) -> bool:
     return _url_of(volume).startswith(RCLONE_SCHEMES)
 
 
-def keeps_empty_directories(volume: ObjView) -> bool:
-    """Return False for a PersistentVolume on S3."""
-    return not _url_of(volume).startswith("s3:")
-
-
 def _url_of(volume: ObjView) -> str:
     source = volume["spec"].get("csi") or {}
     is_remote = source.get("driver") == "remote.windlass.dev"

@@ -15,7 +15,8 @@ WEIGHTS = {
     "append": 3,
     "overwrite": 2,
     "read": 2,
-    "rename file": 3,
+    "rename file": 2,
+    "rename over file": 3,
     "rename directory": 4,
     "remove": 2,
     "rmtree": 1,
@@ -29,7 +30,10 @@ WEIGHTS = {
 
 @dataclass(frozen=True)
 class Operation:
-    """`write` truncates a file, `overwrite` replaces its start, and `open` appends to it and keeps it open."""
+    """`write` truncates a file, `overwrite` replaces its start, and `open` appends to it and keeps it open.
+
+    While `rename` replaces a file, other threads of the pod read it.
+    """
 
     node: str
     kind: str
@@ -89,6 +93,8 @@ class Generator:
         if kind == "rename file":
             targets = self._places(node, self._directories(), FILE_NAMES)
             return [(source, target) for source in files for target in targets if source != target]
+        if kind == "rename over file":
+            return [(source, target) for source in files for target in files if source != target]
         if kind == "rename directory":
             targets = [path for path in self._new_directories(node) if "/" not in path]
             sources = [path for path in directories if model.paths(path)] or directories
@@ -119,7 +125,7 @@ class Generator:
         model = self._model
         if self._keeps_empty_directories and not model.has_errors:
             return sorted(model.directories)
-        # S3 has a directory only once it has one of its files.
+        # Otherwise only a directory with files is certain.
         states = set(State) - {State.UNKNOWN} if self._keeps_empty_directories else {State.STORED}
         stored = [path for path in model.paths() if model.file(path).state in states]
         return sorted(top for top in model.directories if any(is_within(path, top) for path in stored))

@@ -10,10 +10,13 @@ import shutil
 import signal
 import socket
 import sys
-from contextlib import suppress
+import threading
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 FLAGS = {"write": os.O_TRUNC, "append": os.O_APPEND, "overwrite": 0}
+READERS = 2
+READ_PAUSE_SECONDS = 0.005
 
 
 class Volume:
@@ -22,11 +25,14 @@ class Volume:
     def __init__(self):
         self.call = ""
         self.kept = None
+        self.reads = set()
+        """What the readers beside the last operation got: contents, and errors."""
 
     def perform(self, kind, **arguments):
         self.call = kind
+        self.reads = set()
         try:
-            return {"value": getattr(self, kind)(**arguments)}
+            return {"value": getattr(self, kind)(**arguments), "reads": sorted(self.reads)}
         except OSError as error:
             return {"error": errno.errorcode[error.errno], "call": self.call}
 
@@ -84,7 +90,32 @@ class Volume:
         return Path(path).read_text()
 
     def rename(self, path, target, **_):
-        Path(path).rename(target)
+        replaced = [target] if Path(target).is_file() else []
+        with self._reading(replaced * READERS):
+            Path(path).rename(target)
+
+    @contextmanager
+    def _reading(self, paths):
+        """Keep opening and reading each path during a block, in a thread of its own."""
+        done = threading.Event()
+        threads = [threading.Thread(target=self._keep_reading, args=(path, done)) for path in paths]
+        for thread in threads:
+            thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            for thread in threads:
+                thread.join()
+
+    def _keep_reading(self, path, done):
+        while True:
+            try:
+                self.reads.add(Path(path).read_text())
+            except OSError as error:
+                self.reads.add(f"error {errno.errorcode[error.errno]}")
+            if done.wait(READ_PAUSE_SECONDS):
+                return
 
     def remove(self, path, **_):
         Path(path).unlink()

@@ -98,14 +98,25 @@ class Sequence:
         while must_succeed and response.get("error") in STALE_LOOKUP_ERRORS and time.monotonic() < deadline:
             time.sleep(0.5)
             response = self.claim.call(**asdict(operation))
+        if must_succeed:
+            self._check_readers(operation, response.get("reads", ()))
         self._record(operation, response)
         if must_succeed and not self._is_empty_directory_in_the_way(operation, response):
             assert "value" in response, f"{operation} has failed without a fault: {response}"
         problems = self.model.differences(self.claim.files(), [State.STORED, State.OPEN])
         assert not problems, f"the server lacks what was acknowledged: {problems}"
 
+    def _check_readers(self, rename, reads):
+        """The readers of a file that is replaced get a whole version. The node may not know yet that it was deleted."""
+        old = self.model.file(rename.target).content
+        expected = {old, self.model.file(rename.path).content}
+        if old is None:
+            expected.add("error ENOENT")
+        wrong = [summary(content) for content in reads if content not in expected]
+        assert not wrong, f"during {rename}, its readers got {wrong}"
+
     def _is_empty_directory_in_the_way(self, operation, response):
-        """On S3, an empty directory is only on one node, and stays there if the other removes or renames its parent."""
+        """The model does not know the empty directories of SeaweedFS."""
         is_rejected = operation.kind == "rename" and response.get("error") == "ENOTEMPTY"
         return is_rejected and not self.claim.storage.keeps_empty_directories
 

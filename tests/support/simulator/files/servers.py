@@ -12,6 +12,7 @@ from tests.support.remote_storage import PASSWORD, RcloneServer, mounted_share
 from tests.support.repository import ROOT
 from tests.support.sites import PUBLIC, shell
 from tests.support.waiting import is_listening, wait_until
+from windlass_storage.remote.filesystem.server import DIRECTORY_MARKER
 
 ADDRESS = f"{PUBLIC}.2"
 """The test's own address on the simulated internet."""
@@ -102,7 +103,7 @@ class SeaweedFs:
         found = {}
         for item in listing.iterfind("{*}Contents"):
             key = item.findtext("{*}Key")
-            if not key.endswith("/"):
+            if not key.endswith(("/", f"/{DIRECTORY_MARKER}")):
                 found[key.removeprefix(f"{prefix}/")] = self._content(key, item.findtext("{*}ETag"))
         return found
 

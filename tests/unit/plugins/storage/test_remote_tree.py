@@ -133,7 +133,7 @@ def test_directory_that_is_created_again_on_s3_is_empty(server, tree):
     ("is_bucket", "entry", "with_files", "is_empty"),
     [
         (True, DIRECTORY, set(), True),
-        (True, DIRECTORY, {""}, False),
+        (True, DIRECTORY, {"name"}, False),
         (True, FILE, set(), False),
         (False, DIRECTORY, set(), False),
     ],

@@ -26,7 +26,7 @@ def _entries(tree: Path) -> Iterator[Path]:
                 directories.append(path)
 
 
-def find_losses(tree: Path, *, keeps_empty_directories: bool) -> list[str]:
+def find_losses(tree: Path) -> list[str]:
     """Return what a copy of the tree will lack, each with an example. Blocks. Raises OSError."""
     examples: dict[str, str] = {}
     for path in _entries(tree):
@@ -35,7 +35,6 @@ def find_losses(tree: Path, *, keeps_empty_directories: bool) -> list[str]:
         losses = {
             "hard links, which become separate files": not is_directory and found.st_nlink > 1,
             "extended attributes": _has_attributes(path),
-            "empty directories": is_directory and not keeps_empty_directories and not any(path.iterdir()),
         }
         for loss, applies in losses.items():
             if applies:

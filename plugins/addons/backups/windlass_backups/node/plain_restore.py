@@ -2,7 +2,6 @@
 
 import asyncio
 import errno
-from functools import partial
 from pathlib import Path
 from threading import Event
 
@@ -13,7 +12,6 @@ from windlass_backups.node.disks import Disk
 from windlass_backups.node.plain_files import copy_files, find_losses
 from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.repository import Repository, Snapshot
-from windlass_backups.storage_classes import keeps_empty_directories
 from windlass_backups.wording import describe_unsent
 from windlass_hostlib.copying.mirror import remove_mirrors
 from windlass_kinds.objects.volumes import storage_class_of
@@ -42,8 +40,7 @@ async def fill(task: Task, repository: Repository, snapshot: Snapshot, scratch: 
     tree.mkdir(mode=0o700)
     try:
         await scratch.guard(repository.restore(snapshot, tree), "NodeFull", "the restore")
-        keeps_directories = keeps_empty_directories(volume)
-        losses = await in_own_thread(partial(find_losses, tree, keeps_empty_directories=keeps_directories))
+        losses = await in_own_thread(find_losses, tree)
         await scratch.guard(_upload(task, tree, snapshot.size_bytes), "NodeFull", "the restore")
     finally:
         await remove_mirrors(tree)

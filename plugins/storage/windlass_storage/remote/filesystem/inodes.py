@@ -49,7 +49,8 @@ class Directory(Inode):
     - `lock`: held for a listing.
     - `changed_names`: what this node has changed since the running listing started, which may be older.
     - `users`: the requests to the server that name a path at or below it. It is not renamed while there are any.
-    - `is_only_here`: it is empty, so S3 does not have it.
+    - `is_marked`: S3 has its marker.
+    - `is_only_here`: it is empty and has no marker, so S3 does not have it.
     - `removed`: the directories that this node has removed from it on S3, where some services keep listing them.
     - `has_ghosts_until`: it has the path of such a directory, so the same goes for the directories below it.
     """
@@ -62,6 +63,7 @@ class Directory(Inode):
     changed_names: set[str] | None = None
     users: int = 0
     is_moving: bool = False
+    is_marked: bool = False
     is_only_here: bool = False
     removed: frozenset[str] = frozenset()
     has_ghosts_until: float = 0.0
@@ -78,6 +80,8 @@ class File(Inode):
     - `content`, `descriptor`: its copy in the spool, which it has from its first change until it is closed and sent.
     - `record`: the spool's record, while the server lacks that copy.
     - `is_set_aside`: its changes were given up, so it accepts no more.
+    - `wanted_until`: its name was opened recently, so another `open` may be on its way.
+    - `outlives_name`: it was replaced, and keeps its copy for such an `open` until the kernel forgets it.
     """
 
     size: int = 0
@@ -92,6 +96,8 @@ class File(Inode):
     descriptor: int = -1
     record: Record | None = None
     is_set_aside: bool = False
+    wanted_until: float = 0.0
+    outlives_name: bool = False
 
     def is_version(self, version: Version) -> bool:
         """Return whether a version on the server is the one that was last seen."""

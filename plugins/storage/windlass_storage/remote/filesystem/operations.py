@@ -12,14 +12,16 @@ from typing import NamedTuple
 from windlass_storage.remote.filesystem.descriptors import has_for_writing
 from windlass_storage.remote.filesystem.inodes import Directory, File
 from windlass_storage.remote.filesystem.reader import Reader
-from windlass_storage.remote.filesystem.server import Server
+from windlass_storage.remote.filesystem.server import DIRECTORY_MARKER, Server
 from windlass_storage.remote.filesystem.tree import CACHE_SECONDS, Tree, join
-from windlass_storage.remote.filesystem.uploads import Uploads
+from windlass_storage.remote.filesystem.uploads import SMALL_BYTES, Uploads
 
 # The services store no owners, so every user and fsGroup may write.
 DIRECTORY_MODE = stat.S_IFDIR | 0o777
 FILE_MODE = stat.S_IFREG | 0o666
 MAX_NAME_BYTES = 255
+WANTED_SECONDS = 5.0
+"""For this long after an `open`, a name is expected to be opened again."""
 
 
 class Attributes(NamedTuple):
@@ -81,7 +83,11 @@ class Operations:
 
     def forget(self, number: int, count: int) -> None:
         """Drop references."""
+        inode = self._tree.get(number)
         self._tree.forget(number, count)
+        if isinstance(inode, File) and inode.outlives_name:
+            with inode.lock:
+                self._uploads.drop_copy_if_unused(inode)
 
     def attributes(self, number: int) -> Attributes:
         """Return an inode's attributes. Those of an open file stay the ones of the version that it has."""
@@ -142,7 +148,11 @@ class Operations:
         """Open the version that the server has now, unless this node has a newer one."""
         file = self._file(number)
         is_repeated = self._reopening.pop(caller, None) is file
+        if flags & os.O_ACCMODE == os.O_RDONLY:
+            file.wanted_until = time.monotonic() + WANTED_SECONDS
         with file.lock:
+            if file.parent is None and not file.content:  # the kernel looks the name up again
+                raise OSError(errno.ESTALE, "it was replaced or deleted since its lookup")
             if file.is_set_aside:
                 raise OSError(errno.ESTALE, "its name is that of another node's version now")
             if file.parent is not None and not is_repeated:
@@ -156,12 +166,20 @@ class Operations:
         """Read from the node's copy, or else from the server."""
         opened = self._files[handle]
         file = opened.file
-        if not file.content and "\n" in file.path():  # rclone cannot stream it
+        if not file.content:
+            # Without the lock, readers work in parallel. A rename meanwhile may have given the path to another file.
+            with suppress(OSError):
+                path = file.path()
+                if _can_stream(path):
+                    data = opened.reader.read(offset, size)
+                    if not file.content and file.path() == path:
+                        return data
+            opened.reader.close()
             with file.lock:
+                if not file.content and _can_stream(file.path()):
+                    return opened.reader.read(offset, size)
                 self._uploads.fetch(file)
-        if file.content:
-            return os.pread(file.descriptor, size, offset)
-        return opened.reader.read(offset, size)
+        return os.pread(file.descriptor, size, offset)
 
     def write(self, handle: int, offset: int | None, data: memoryview) -> None:
         """Write to the node's copy. Without an offset, append: the kernel may not know the file's end."""
@@ -211,9 +229,11 @@ class Operations:
 
     def unlink(self, parent: int, name: str) -> None:
         """Delete a file, with any changes that the server lacks."""
-        file = self._existing(self._directory(parent), name)
+        directory = self._directory(parent)
+        file = self._existing(directory, name)
         if not isinstance(file, File):
             raise OSError(errno.EISDIR, "another node has replaced it")
+        self._keep_without(directory, file)
         with file.lock:
             self._keep_for_open_handles(file)
             with self._tree.using(file) as path:
@@ -250,20 +270,26 @@ class Operations:
         self._check_name(name)
         with self._tree.using(above) as path:
             self._server.make_directory(join(path, name))
-        directory = Directory(is_only_here=self._server.is_bucket)
+        directory = Directory(is_marked=self._server.is_bucket)
         self._tree.attach(directory, above, name)
+        self._tree.note_stored(directory)
         self._tree.remember(directory)
         return _announce(directory)
 
     def remove_directory(self, parent: int, name: str) -> None:
         """Delete a directory that is empty on the server too."""
-        self._remove_empty(self._existing(self._directory(parent), name))
+        above = self._directory(parent)
+        directory = self._existing(above, name)
+        self._keep_without(above, directory)
+        self._remove_empty(directory)
 
     def rename(self, parent: int, name: str, new_parent: int, new_name: str) -> None:
         """Rename a file or a directory, and replace what has the new name."""
         source, target = self._directory(parent), self._directory(new_parent)
         self._check_name(new_name)
         inode = self._existing(source, name)
+        if target is not source:
+            self._keep_without(source, inode)
         if isinstance(inode, File):
             self._rename_file(inode, target, new_name)
             return
@@ -304,6 +330,8 @@ class Operations:
             raise OSError(errno.ENAMETOOLONG, "servers' file systems have no longer names")
         if os.fsencode(name).decode(errors="replace") != name and self._server.is_bucket:
             raise OSError(errno.EILSEQ, "S3 accepts only UTF-8")
+        if name == DIRECTORY_MARKER and self._server.is_bucket:
+            raise OSError(errno.EINVAL, "that is the name of a directory's marker")
 
     def _revalidate(self, file: File, caller: int, *, keeps_content: bool) -> None:
         """Raise ESTALE if the kernel's inode or size is outdated. It then looks the name up, and repeats the `open`."""
@@ -334,6 +362,27 @@ class Operations:
             with suppress(OSError):  # their reads then fail, as on NFS
                 self._uploads.fetch(file)
 
+    def _keep_for_readers(self, replaced: File) -> None:
+        """Copy a file that is about to be replaced, also for an `open` that has found it but not arrived yet.
+
+        The kernel repeats an `open` only once, and the next replacement could overtake that too.
+        """
+        self._keep_for_open_handles(replaced)
+        if time.monotonic() < replaced.wanted_until and replaced.size <= SMALL_BYTES:
+            with suppress(OSError):
+                self._uploads.fetch(replaced)
+
+    def _keep_without(self, directory: Directory, leaving: Directory | File) -> None:
+        """Mark a directory on S3 before it loses its last object. One that no `mkdir` has created has no marker."""
+        if not self._server.is_bucket or directory.is_marked or directory is self._tree.root:
+            return
+        others = [child for child in list(directory.children.values()) if child is not leaving]
+        if any(isinstance(child, File) and child.stored is not None for child in others):
+            return
+        with suppress(OSError), self._tree.using(directory) as path:  # a full bucket must still allow deletions
+            self._server.make_directory(path)
+            directory.is_marked = True
+
     def _remove_empty(self, directory: Directory | File) -> None:
         if not isinstance(directory, Directory):
             raise OSError(errno.ENOTDIR, "it is a file")
@@ -352,11 +401,15 @@ class Operations:
             self._uploads.store(file, stays_open=True)  # a file that the server rejects must replace no other
             if replaced is not None:
                 held.enter_context(replaced.lock)
-                self._keep_for_open_handles(replaced)
+                self._keep_for_readers(replaced)
             old = held.enter_context(self._tree.using(file))
             new = held.enter_context(self._tree.using(target))
+            if replaced is not None:
+                held.callback(self._uploads.drop_copy_if_unused, replaced)
             self._server.move_file(old, join(new, name))
             if replaced is not None:
+                file.wanted_until = replaced.wanted_until
+                replaced.outlives_name = True
                 self._uploads.discard(replaced)
             self._tree.attach(file, target, name)
             self._tree.note_stored(file)
@@ -373,6 +426,11 @@ def _can_wait(opened: _OpenFile) -> bool:
     if file.record is None or file.writers > 1 or (opened.was_written and not opened.was_stored):
         return False
     return has_for_writing(opened.opener, file.number)
+
+
+def _can_stream(path: str) -> bool:
+    """Return whether rclone serves a path. Any other file is read from a copy."""
+    return "\n" not in path
 
 
 def _mode(inode: Directory | File) -> int:

@@ -76,6 +76,8 @@ class RemoteControl:
     """Starts rclone when it is needed, and again when it has exited or the agent has replaced the settings."""
 
     def __init__(self, settings_path: str) -> None:
+        self.directory = os.path.dirname(settings_path)
+        """The mount's private directory on the node."""
         self._settings_path = settings_path
         self._starting = threading.Lock()
         self._endpoint: _Endpoint | None = None

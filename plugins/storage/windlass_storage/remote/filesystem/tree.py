@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from windlass_storage.remote.filesystem.inodes import ROOT, Directory, File
-from windlass_storage.remote.filesystem.server import Entry, Server, Version
+from windlass_storage.remote.filesystem.server import DIRECTORY_MARKER, Entry, Server, Version
 
 CACHE_SECONDS = 2.0
 """How long listings and attributes lack another node's changes."""
@@ -114,7 +114,7 @@ class Tree:
             _note_change(parent, inode.name)
             parent.mtime_ns = time.time_ns()
             if self._server.is_bucket:
-                parent.is_only_here = not parent.children
+                parent.is_only_here = not parent.children and not parent.is_marked
                 if isinstance(inode, Directory):
                     parent.removed |= {inode.name}
 
@@ -131,11 +131,11 @@ class Tree:
             successor = theirs if isinstance(theirs, Directory) else _file(theirs, valid_until=0.0)
             self.attach(successor, parent, file.name)
 
-    def note_stored(self, file: File) -> None:
-        """Record that the server has just got a file, and with it every directory above."""
+    def note_stored(self, inode: Directory | File) -> None:
+        """Record that the server has just got an inode, and with it every directory above."""
         with self._mutex:
-            child: Directory | File = file
-            for directory in file.ancestors():
+            child = inode
+            for directory in inode.ancestors():
                 _note_change(directory, child.name)
                 directory.is_only_here = False
                 child = directory
@@ -165,17 +165,21 @@ class Tree:
             return dict(directory.children)
 
     def is_empty(self, directory: Directory) -> bool:
-        """Return whether a directory may be removed. On S3, only files count. Calls the server."""
-        children = self.children(directory, fresh=True).values()
+        """Return whether a directory may be removed. On S3, only objects count. Calls the server."""
+        children = self.children(directory, fresh=True)
         if not children:
             return True
-        if not self._server.is_bucket or any(isinstance(child, File) or _has_changes(child) for child in children):
+        if not self._server.is_bucket:
+            return False
+        if any(isinstance(child, File) or _has_changes(child) for child in children.values()):
             return False
         with self.using(directory) as path:
-            return not self._server.has_files(path)
+            return not any(self._server.has_files(join(path, name)) for name in children)
 
     def find(self, directory: Directory, name: str) -> Directory | File | None:
         """Return an entry with recent attributes, or None. Only the server can say that a file does not exist."""
+        if name == DIRECTORY_MARKER and self._server.is_bucket:
+            return None
         called = time.monotonic()
         self._list_if_outdated(directory)
         if name not in directory.children and directory.listing_began < called:
@@ -251,6 +255,8 @@ class Tree:
             with self._mutex:
                 _unlist(directory)
             raise OSError(errno.ESTALE, "another node has deleted it") from None
+        if self._server.is_bucket:
+            directory.is_marked = entries.pop(DIRECTORY_MARKER, None) is not None
         ghosts = self._ghosts(directory, path, entries)
         return {name: entry for name, entry in entries.items() if name not in ghosts}
 

@@ -78,6 +78,8 @@ class Uploads:
         """Remove the copy of a file that is closed and sent."""
         if not file.content or file.record is not None or file.readers or file.writers:
             return
+        if file.outlives_name and file.lookups > 0:
+            return
         os.close(file.descriptor)
         with suppress(FileNotFoundError):  # it was set aside
             os.unlink(file.content)

@@ -1,18 +1,22 @@
 """A volume's file system behaves as a local directory does, and the server has each change when its call returns."""
 
 import errno
+import itertools
 import os
 import random
 import shutil
 import sqlite3
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from tests.support.remote_mounts import DATA, files_in, remote_volume
+from tests.support.waiting import wait_until
 from windlass_hostlib.copying.passes import Passes
 
 pytestmark = [pytest.mark.root, pytest.mark.rclone]
@@ -96,6 +100,31 @@ def test_rename_replaces_a_file_that_a_reader_keeps(place):
         (place / "state.new").replace(place / "state")
         assert reader.read() == b"old"
     assert place.stored() == {"state": b"new"}
+
+
+def test_readers_get_a_whole_version_while_renames_replace_it(place):
+    versions = [b"%d" % number * (300 + number) for number in range(8)]
+    (place / "state").write_bytes(versions[0])
+    done = threading.Event()
+
+    def read():
+        found = set()
+        while not done.is_set():
+            found.add((place / "state").read_bytes())
+        return found
+
+    for number, version in enumerate(versions):
+        (place / str(number)).write_bytes(version)
+    with ThreadPoolExecutor(2) as pool:
+        readers = [pool.submit(read) for _ in range(2)]
+        try:
+            for number in range(len(versions)):
+                (place / str(number)).replace(place / "state")
+        finally:
+            done.set()
+    assert set().union(*(reader.result() for reader in readers)) <= set(versions)
+    assert place.stored() == {"state": versions[-1]}
+    wait_until(lambda: not list(place.volume.first.directory.glob("rclone/*/spool/*")))
 
 
 def test_directory_replaces_only_an_empty_one(place):
@@ -238,6 +267,14 @@ def test_names_arrive_unchanged(place):
     assert {name: place.on_second(name).read_text() for name in names} == {name: name for name in names}
 
 
+def test_names_with_the_escape_character_of_rclone_are_read(place):
+    names = ["\u201bx", "\u201b\u201bx", "y\u201b"]
+    for name in names:
+        (place / name).write_text(name)
+    second = place.on_second("")
+    assert {name: (second / name).read_text() for name in names_in(second)} == {name: name for name in names}
+
+
 def test_links_and_special_files_fail_clearly(place):
     (place / "file").touch()
     (place / "file").chmod(0o600)
@@ -322,6 +359,41 @@ class TestBucket:
         assert (volume.mount("node2") / "file").stat().st_mtime_ns == 1_000_000_000_123_456_789
         with pytest.raises(OSError, match="multibyte"):
             (mount / os.fsdecode(b"caf\xe9")).touch()
+
+    @pytest.mark.parametrize("ignored", [[True], [False, True, True]], ids=["always", "sometimes"])
+    def test_server_that_ignores_range_gives_the_right_bytes(self, volume, ignored):
+        contents = {"random": random.Random(1).randbytes(6 << 20), "sparse": bytes(5 << 20) + b"later" + bytes(9999)}
+        volume.bucket.objects |= {f"{DATA}/{name}": content for name, content in contents.items()}
+        volume.bucket.ignores_range = itertools.cycle(ignored).__next__
+        mount = volume.mount()
+        for name, content in contents.items():
+            for offset in (5 << 20, len(content) - 5, 1 << 20):
+                with (mount / name).open("rb", buffering=0) as file:
+                    assert os.pread(file.fileno(), 4096, offset) == content[offset : offset + 4096]
+
+    def test_seek_downloads_a_range(self, volume):
+        volume.bucket.objects[f"{DATA}/file"] = random.Random(1).randbytes(6 << 20)
+        volume.bucket.ignores_range = Mock(return_value=False)
+        with (volume.mount() / "file").open("rb", buffering=0) as file:
+            os.pread(file.fileno(), 1, 5 << 20)
+        assert volume.bucket.ignores_range.call_count == 1
+        assert volume.bucket.log.count(("GET", f"{DATA}/file")) == 2  # the other one is for the file's start
+
+    def test_empty_directories_stay(self, volume):
+        without_markers = ("deleted/file", "moved/file", "parent/child/file")
+        volume.bucket.objects |= {f"{DATA}/{path}": b"" for path in without_markers}
+        script = (
+            "mkdir -p old/empty removed; mv old new; rmdir removed; rm -r deleted/file parent/child; mv moved/file ."
+        )
+        subprocess.run(["sh", "-ec", script], cwd=volume.mount().path, check=True)
+        other = volume.mount("node2")
+        found = sorted(str(path.relative_to(other.path)) for path in other.path.rglob("*"))
+        assert found == ["deleted", "file", "moved", "new", "new/empty", "parent"]
+        with pytest.raises(OSError, match="not empty"):
+            (other / "new").rmdir()
+        assert not (other / "new/.windlass-directory").exists()
+        with pytest.raises(OSError, match="Invalid argument"):
+            (other / "new/.windlass-directory").touch()
 
     def test_commands_that_share_a_redirection_do_not_each_upload_it(self, volume):
         script = "for i in $(seq 20); do /bin/echo $i; done >numbers"

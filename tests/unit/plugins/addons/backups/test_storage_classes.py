@@ -83,7 +83,8 @@ async def test_restore_reports_what_the_class_does_not_keep(restoring, url):
     message = (await restoring.run())["message"]
     assert message.startswith("StorageClass files does not keep")
     assert "hard links, which become separate files (such as 'file')" in message
-    assert ("empty directories (such as 'empty')" in message) == url.startswith("s3")
+    assert "empty directories" not in message
+    assert (restoring.volume / "empty").is_dir()
     assert (restoring.volume / "twin").read_text() == "data"
     assert (restoring.volume / "file").stat().st_mtime == 5
     assert list(restoring.mirrors.iterdir()) == []

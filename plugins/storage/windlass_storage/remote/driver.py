@@ -299,12 +299,22 @@ class RemoteDriver:
             fault = await self._calls.at_once(service, "fault", mount)
         if not fault and isinstance(service, KernelService):
             await self._rebind_stale(service, mount)
+        if not fault and isinstance(service, RcloneService):
+            await self._forget_reconnected(service, mount)
         outdated = sorted(
             target.pod for target in self._targets.values() if target.staging == mount.path and target.is_outdated
         )
         if outdated and not fault:
             fault = f"a stale mount was replaced, which running containers keep; recreate the pod {', '.join(outdated)}"
         return f"{service.share.url}: {fault}" if fault else ""
+
+    async def _forget_reconnected(self, service: RcloneService, mount: Staging) -> None:
+        """Stop reporting pods once their containers have the current mount, as they do after a restart."""
+        outdated = [target for target in self._targets.values() if target.staging == mount.path and target.is_outdated]
+        if outdated and await self._calls.at_once(service, "reconnect", mount):
+            self._replaced.discard(mount.path)
+            for target in outdated:
+                target.is_outdated = False
 
     async def _rebind_stale(self, service: KernelService, mount: Staging) -> None:
         paths = [path for path, target in self._targets.items() if target.staging == mount.path]

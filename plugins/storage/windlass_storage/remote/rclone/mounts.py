@@ -114,7 +114,11 @@ class RcloneService:
             self.call("note_writer", staging.name, self.node_name)
         daemon.configure(self.share.address, dict(self.secret), self._path(staging))
         self._start(daemon, staging.path, self._aside(staging))
-        return not daemon_is_new and not in_worker("reconnect", source=daemon.source, staging=staging.path)
+        return not daemon_is_new and not self.reconnect(staging)
+
+    def reconnect(self, staging: Staging) -> bool:
+        """Give running containers the current mount. Return whether none keeps that of an earlier process."""
+        return bool(in_worker("reconnect", source=self._daemon(staging).source, staging=staging.path))
 
     def publish(self, staging: Staging, target: str, group: int | None, only_on_mismatch: bool) -> None:  # noqa: ARG002, FBT001
         """Bind the mount. Every group can already write to it."""

@@ -19,12 +19,16 @@ class _Mount(NamedTuple):
 
 
 def reconnect(source: str, staging: str) -> bool:
-    """Replace the dead mounts named `source` by the live one at `staging`. Return whether all were replaced."""
+    """Replace the dead mounts named `source` by the live one at `staging`. Return whether no container keeps one.
+
+    Any namespace can have copies of the node's own mounts, such as a monitor's view of the host. No pod uses those.
+    """
     live = [
         mount.device
         for mount in mounts_of("self")
         if mount.source == source and mount.path == os.path.realpath(staging)
     ]
+    node_paths = tuple(mount.path for mount in mounts_of("self") if mount.source == source)
     seen: set[int] = set()
     is_complete = True
     for process in ("self", *filter(str.isdigit, os.listdir("/proc"))):
@@ -37,7 +41,10 @@ def reconnect(source: str, staging: str) -> bool:
             parents = {mount.parent for mount in table}
             for dead in (mount for mount in table if mount.source == source and mount.device not in live):
                 # A volume that is mounted inside this one would be lost.
-                if dead.id in parents or not _replace(dead, staging, process, namespace.fileno()):
+                if dead.id not in parents and _replace(dead, staging, process, namespace.fileno()):
+                    continue
+                is_copy = process != "self" and dead.path.endswith(node_paths)
+                if not is_copy and dead in mounts_of(process):  # the container may have exited meanwhile
                     is_complete = False
     return is_complete
 

@@ -117,6 +117,25 @@ async def test_new_agent_adopts_rclone_and_replaces_it_after_a_crash(node, serve
     assert (node.target / "file").read_text() == "kept"
 
 
+@pytest.mark.parametrize("is_container", [False, True])
+async def test_pod_is_reported_only_while_its_container_keeps_a_dead_mount(
+    node, server, tmp_path, monkeypatch, is_container
+):
+    """A mount inside a dead one prevents its replacement."""
+    monkeypatch.setattr("windlass_storage.remote.driver.CONDITION_SECONDS", 100)
+    volume = await node.add(server.url)
+    (await node.mount(volume) / "part").mkdir()
+    inside = tmp_path / "inside" if is_container else node.target
+    inside.mkdir(exist_ok=True)
+    script = f"mount --bind {node.target} {inside}; mount -t tmpfs none {inside}/part; echo; read _"
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen(["unshare", "--mount", "sh", "-ec", script], **pipes) as process:
+        process.stdout.readline()
+        daemon.Daemon(next(node.directory.glob("rclone/*"))).stop()
+        assert ("recreate the pod web" in await node.condition(volume)) == is_container
+    assert await node.condition(volume) == ""
+
+
 async def test_hung_server_is_named_and_blocks_only_its_own_volumes(node, server, tmp_path, monkeypatch):
     volume = await node.add(server.url)
     await node.mount(volume)

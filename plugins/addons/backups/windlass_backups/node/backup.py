@@ -1,6 +1,8 @@
 """Uploads a volume as it was at one point in time."""
 
 import asyncio
+import errno
+import os
 from collections import defaultdict
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -10,17 +12,19 @@ from pathlib import Path
 from windlass import Obj
 from windlass.aio import first
 from windlass.clock import rfc3339
+from windlass.errors import BackupError
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
 from windlass_backups.names import MAX_MESSAGE_CHARACTERS, MAX_PAUSE_SECONDS, Method
 from windlass_backups.node import block_devices, footprint
 from windlass_backups.node.commands import Commands
 from windlass_backups.node.disks import Disk
-from windlass_backups.node.task import Task
+from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.repository import Repository
 from windlass_backups.wording import describe_unsent
 from windlass_hostlib.copying.mirror import consistent_mirror
 from windlass_hostlib.copying.rclone import is_rclone_mount
+from windlass_kinds.objects.volumes import storage_class_of
 
 
 class Backups:
@@ -66,7 +70,11 @@ class Backups:
         else:
             mirroring = consistent_mirror(str(task.directory()), mirror, pause, spare_bytes, is_live=is_live)
         async with AsyncExitStack() as stack:
-            copy = await disk.guard(stack.enter_async_context(mirroring), "NodeFull", "the copy of the volume")
+            try:
+                copy = await disk.guard(stack.enter_async_context(mirroring), "NodeFull", "the copy of the volume")
+            except BackupError as error:
+                await _blame_server(task, error)
+                raise
             await task.note_unsent_writes()
             if not is_live:
                 taken["pauseMilliseconds"] = round(copy.pause_seconds * 1000)
@@ -88,6 +96,18 @@ class Backups:
             task.node.pause(task.namespace, task.claim(), max_seconds=MAX_PAUSE_SECONDS),
         ):
             yield
+
+
+async def _blame_server(task: Task, error: BackupError) -> None:
+    """Raise TaskError if a copy has failed for a remote volume's server. A mount can report only an error number."""
+    if os.strerror(errno.EIO) not in str(error) or not await in_own_thread(is_rclone_mount, task.directory()):
+        return
+    class_name = storage_class_of(await task.read_claim())
+    raise TaskError(
+        "ServerUnavailable",
+        f"the server of StorageClass {class_name} is down, unreachable or rejects the node ({error}). "
+        "`windlass storage list` shows its address. Back up again once it works",
+    ) from error
 
 
 async def _upload(task: Task, repository: Repository, directory: Path, taken: Obj) -> Obj:

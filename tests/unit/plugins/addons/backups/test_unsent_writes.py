@@ -1,9 +1,11 @@
 """Backups and moves of a claim that reports files which its server lacks."""
 
+import errno
+import os
 from contextlib import nullcontext
 from datetime import timedelta
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -22,6 +24,7 @@ from windlass_backups.moves.model import LEFT_UNSENT
 from windlass_backups.node import backup as node_backup
 from windlass_backups.node.task import Task
 from windlass_backups.restic.repository import Snapshot
+from windlass_hostlib.copying import mirror
 
 CONDITION = {"type": "unsent.windlass.dev/node2", "status": "True", "message": "Node node2 has not uploaded dump."}
 REPORT = CONDITION["message"]
@@ -138,6 +141,24 @@ async def test_backup_is_stored_as_incomplete_if_files_are_unsent_before_or_afte
     for found in ({"status": result}, listed):
         assert names.is_incomplete(found) == any(reports)
         assert (REPORT in found["status"].get("message", "")) == any(reports)
+
+
+@pytest.mark.parametrize(
+    ("is_remote", "code", "expected"),
+    [
+        (True, errno.EIO, "^the server of StorageClass files is down"),
+        (True, errno.ENOSPC, "^cannot copy"),
+        (False, errno.EIO, "^cannot copy"),
+    ],
+)
+async def test_failed_copy_names_the_server_only_if_that_is_the_cause(tmp_path, monkeypatch, is_remote, code, expected):
+    task = Mock(spec=Task, uid="new", status={"method": "Live"}, is_of_device=False)
+    task.node = SimpleNamespace(clock=FakeClock(), eviction_thresholds=AsyncMock(return_value=(0, 0)))
+    task.read_claim.return_value = {"spec": {"storageClassName": "files"}}
+    monkeypatch.setattr(mirror, "_create", AsyncMock(side_effect=OSError(code, os.strerror(code))))
+    monkeypatch.setattr(node_backup, "is_rclone_mount", lambda _: is_remote)
+    with pytest.raises(WindlassError, match=expected):
+        await node_backup.Backups(None, tmp_path).back_up(task, None)
 
 
 def history(*phases):

@@ -114,7 +114,7 @@ test-simulation: setup-long
 
 test-sequences: setup-long
 	@.ci/setup sequences
-	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_file_sequences.py $(ARGS)
+	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_storage_servers.py tests/simulation/test_file_sequences.py $(ARGS)
 
 test-accidents: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_accidents.py $(ARGS)

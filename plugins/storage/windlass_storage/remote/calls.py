@@ -42,6 +42,11 @@ class Calls:
         self.require_responsive(service)
         return await self._watched(service, None, "call", method, *arguments)
 
+    async def try_operations(self, service: Service) -> None:
+        """Try everything that a volume needs of the share."""
+        self.require_responsive(service)
+        await self._watched(service, None, "try_operations")
+
     async def on_mount(self, service: Service, method: str, staging: Staging, *arguments: Any) -> Any:
         """Call a method that changes a volume's mounts. It waits for earlier ones, even if they were abandoned."""
         lock = self._locks.setdefault(staging.path, threading.Lock())

@@ -3,7 +3,7 @@
 import re
 import secrets
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -59,6 +59,8 @@ async def add(client: Client, name: str, address: str, **flags: Any) -> None:
     ADDRESS is nfs://HOST/EXPORT, a directory that every node has mounted, s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or
     webdavs://USER@HOST/PATH. S3, SFTP and WebDAV are for files, not databases.
 
+    Each node tries the operations that volumes need. A server that fails one is rejected, with the setting to change.
+
     Run it again to check new nodes, or to change the address, credentials, options or reclaim policy. Nothing changes
     unless every node finds the share's marker file at the address.
     """
@@ -88,7 +90,7 @@ async def _create(client: Client, name: str, url: str, flags: Mapping[str, Any])
     owner = f"{name}-{secrets.token_hex(6)}"
     options = ",".join(flags["option"]) if address.scheme == "nfs" else ""
     share = Share(url, owner, owner, options, needs_endpoint=bool(secret.get("endpoint")))
-    await _check_from_nodes(client, share, secret, flags, is_new=True)
+    await _check_from_nodes(client, share, secret, flags, _check_new)
     if address.uses_rclone:
         await classes.write_credentials(client, name, secret)
     await client.create(STORAGECLASSES, classes.new_class(name, share, flags["reclaim_policy"] or "Delete"))
@@ -103,7 +105,9 @@ async def _update(client: Client, existing: Obj, url: str, flags: Mapping[str, A
     stored = await classes.read_credentials(client, name)
     known = {key: value for key, value in stored.items() if key != LOCATION}
     checked = credentials.gather(share.address, flags, known, is_new=False)
-    await _check_from_nodes(client, replace(share, url=url), checked, flags, is_new=False)
+    has_new_endpoint = bool(known) and checked.get("endpoint") != known.get("endpoint")
+    check = _check_moved if share.url != current.url or has_new_endpoint else _check_again
+    await _check_from_nodes(client, replace(share, url=url), checked, flags, check)
 
     volumes = await classes.volumes_on(client, share)
     # A lost Secret may have had a location, which the volumes' attributes then show.
@@ -165,21 +169,37 @@ async def _report_move(client: Client, earlier: Share, share: Share, volumes: Se
 
 
 async def _check_from_nodes(
-    client: Client, share: Share, secret: Mapping[str, str], flags: Mapping[str, Any], *, is_new: bool
+    client: Client,
+    share: Share,
+    secret: Mapping[str, str],
+    flags: Mapping[str, Any],
+    check: Callable[[NodeChecks, Sequence[str]], Awaitable[None]],
 ) -> None:
     nodes = await nodes_to_check(client, flags["skip_node"])
     async with trial_secret(client, secret) as secret_name:
-        await _check(NodeChecks(client, share, secret_name, flags["timeout"]), nodes, is_new=is_new)
+        await check(NodeChecks(client, share, secret_name, flags["timeout"]), nodes)
     click.echo(f"{share.url} is writable from {', '.join(nodes)}")
 
 
-async def _check(checks: NodeChecks, nodes: Sequence[str], *, is_new: bool) -> None:
-    """Check that every node can write, and that all see the same files."""
-    if not is_new:
-        await checks.run("verify", nodes)
+async def _check_again(checks: NodeChecks, nodes: Sequence[str]) -> None:
+    """Check a server that is in use. A failed trial must not keep a new password from its volumes."""
+    await checks.run("verify", nodes)
+    try:
+        await checks.run("try_writing", nodes, with_trial=True)
+    except WindlassError as error:
         await checks.run("try_writing", nodes)
-        return
-    await checks.run("try_writing", nodes)
+        click.echo(f"warning: {error}", err=True)
+
+
+async def _check_moved(checks: NodeChecks, nodes: Sequence[str]) -> None:
+    """Check that another server has the share, and can keep its volumes."""
+    await checks.run("verify", nodes)
+    await checks.run("try_writing", nodes, with_trial=True)
+
+
+async def _check_new(checks: NodeChecks, nodes: Sequence[str]) -> None:
+    """Check that every node can use the share, and that all see the same files."""
+    await checks.run("try_writing", nodes, with_trial=True)
     await checks.run("mark", nodes[:1])
     try:
         await checks.run("verify", nodes[1:])

@@ -337,6 +337,8 @@ class RemoteDriver:
         service = self._service(Share.of(attributes), await _secret_of_check(source, access))
         if step == "try_writing":
             await self._calls.at_once(service, "check_node")
+        if attributes.get("trial") == "true":
+            await self._calls.try_operations(service)
         await self._calls.on_share(service, step)
         with driver_errors():
             await asyncio.to_thread(Path(request.target).mkdir, exist_ok=True)

@@ -46,6 +46,10 @@ class KernelService:
         if not self._nfs_command():
             in_worker("require_mounted", directory=self.share.address.path, state_dir=self._mount_point())
 
+    def try_operations(self) -> None:
+        """Try what the provisioner does. A pod's operations are the kernel's."""
+        self.call("try_directories")
+
     def stage(self, staging: Staging) -> bool:
         """Mount the share. A mount that is stale, or is of an earlier address, is replaced."""
         was_mounted = bool(mounts.mounted_kind(staging.path))

@@ -56,13 +56,19 @@ class NodeChecks:
     secret: str
     timeout_seconds: float
 
-    async def run(self, step: str, nodes: Sequence[str]) -> None:
-        """Perform a step on several nodes at once. Raises WindlassError with the error of each."""
+    async def run(self, step: str, nodes: Sequence[str], *, with_trial: bool = False) -> None:
+        """Perform a step on several nodes at once. Raises WindlassError with the error of each.
+
+        The trial of all operations is no step of its own, which a node of the preceding release would reject.
+        """
+        attributes = {**self.share.parameters(), "check": step}
+        if with_trial:
+            attributes["trial"] = "true"
         run_id = secrets.token_hex(4)
         pods = {node: f"storage-check-{run_id}-{index}" for index, node in enumerate(nodes)}
         try:
             for node, name in pods.items():
-                pod = {"metadata": {"name": name, "labels": {LABEL: run_id}}, "spec": self._spec(step, node)}
+                pod = {"metadata": {"name": name, "labels": {LABEL: run_id}}, "spec": self._spec(attributes, node)}
                 await self.client.create(PODS, pod, SYSTEM)
             _reject(await self._failures(run_id, nodes))
         finally:
@@ -70,8 +76,8 @@ class NodeChecks:
                 with suppress(NotFoundError):
                     await self.client.delete(PODS, name, SYSTEM, grace_period_seconds=0)
 
-    def _spec(self, step: str, node: str) -> Obj:
-        source: Obj = {"driver": DRIVER, "volumeAttributes": {**self.share.parameters(), "check": step}}
+    def _spec(self, attributes: Mapping[str, str], node: str) -> Obj:
+        source: Obj = {"driver": DRIVER, "volumeAttributes": dict(attributes)}
         if self.secret:
             source["nodePublishSecretRef"] = {"name": self.secret}
         spec = holder_pod_spec("")

@@ -15,10 +15,17 @@ from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_storage.remote.worker.layout import ShareError
 
-_START = "import sys; sys.path.append(sys.argv[1]); from windlass_storage.remote.worker.main import main; main()"
-WORKER = (sys.executable, "-I", "-S", "-c", _START, str(Path(__file__).parents[2]))
 PACKAGES = {"mount.nfs": "nfs-common", "rclone": "rclone", "fusermount3": "fuse3", "stat": "coreutils"}
 INHERITED = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSL_CERT_DIR")
+
+
+def python_command(module: str) -> tuple[str, ...]:
+    """Return the command that calls a module's `main`, with only this package and the standard library. Pure."""
+    start = f"import sys; sys.path.append(sys.argv[1]); from {module} import main; main()"
+    return (sys.executable, "-I", "-S", "-c", start, str(Path(__file__).parents[2]))
+
+
+WORKER = python_command("windlass_storage.remote.worker.main")
 
 
 def environment() -> dict[str, str]:

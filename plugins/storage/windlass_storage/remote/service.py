@@ -35,6 +35,10 @@ class Service(Protocol):
         """Check that this node has what it needs to mount the share."""
         ...
 
+    def try_operations(self) -> None:
+        """Perform each operation that a volume relies on, on names that are removed afterwards."""
+        ...
+
     def stage(self, staging: Staging) -> bool:
         """Mount a volume, or replace its mount if that is broken.
 

@@ -18,7 +18,7 @@ ADDRESS = f"{PUBLIC}.2"
 """The test's own address on the simulated internet."""
 DISK_BYTES = 64 << 20
 PROGRAMS = ROOT / "build/simulation/bin"
-"""`.ci/setup sequences` installs SeaweedFS and the newest rclone here."""
+"""`.ci/setup sequences` installs SeaweedFS, Garage and the newest rclone here."""
 
 
 class Directory:
@@ -80,19 +80,21 @@ def webdav(root, size_bytes=DISK_BYTES):
 
 class SeaweedFs:
     keeps_empty_directories = False
+    """It does, but the model cannot predict them: the other node is shown a removed one for a minute."""
     password = "test-secret-key"
     key_id = "test-key-id"
     bucket = "volumes"
     port = 8333
-    endpoint = f"http://{ADDRESS}:{port}"
-    arguments = (f"s3://{bucket}", f"--endpoint={endpoint}", f"--access-key-id={key_id}")
 
-    def __init__(self, process):
+    def __init__(self, process, address):
         self.process = process
+        self.address = address
+        self.endpoint = f"http://{address}:{self.port}"
+        self.arguments = (f"s3://{self.bucket}", f"--endpoint={self.endpoint}", f"--access-key-id={self.key_id}")
         self._contents = {}
 
     def administer(self, command):
-        shell(PROGRAMS / "weed", "shell", f"-master={ADDRESS}:9333", text=command)
+        shell(PROGRAMS / "weed", "shell", f"-master={self.address}:9333", text=command)
 
     def _get(self, path):
         with urllib.request.urlopen(f"{self.endpoint}/{self.bucket}{path}", timeout=60) as response:
@@ -127,7 +129,7 @@ class SeaweedFs:
 
 
 @contextmanager
-def seaweedfs(root):
+def seaweedfs(root, address=ADDRESS):
     folder = root / "seaweedfs"
     folder.mkdir()
     credentials = [{"accessKey": SeaweedFs.key_id, "secretKey": SeaweedFs.password}]
@@ -137,7 +139,7 @@ def seaweedfs(root):
     ]
     (folder / "s3.json").write_text(json.dumps({"identities": identities}))
     options = (
-        f"-ip={ADDRESS} -ip.bind={ADDRESS} -master.telemetry=false -dir=. -master.volumeSizeLimitMB=64 -volume.max=50 "
+        f"-ip={address} -ip.bind={address} -master.telemetry=false -dir=. -master.volumeSizeLimitMB=64 -volume.max=50 "
         f"-filer.localSocket=filer.socket -s3 -s3.localSocket=s3.socket -s3.config=s3.json -s3.port={SeaweedFs.port} "
         "-s3.port.iceberg=0"
     )
@@ -147,8 +149,8 @@ def seaweedfs(root):
         subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as process,
     ):
         try:
-            wait_until(lambda: is_listening(SeaweedFs.port, ADDRESS))
-            server = SeaweedFs(process)
+            wait_until(lambda: is_listening(SeaweedFs.port, address))
+            server = SeaweedFs(process, address)
             server.administer(f"s3.bucket.create -name {server.bucket}")
             yield server
         finally:

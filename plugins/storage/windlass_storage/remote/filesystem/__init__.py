@@ -10,11 +10,12 @@ uses rclone only to speak the services' protocols (decision 0026), and keeps the
   instead: moved to a directory from which an administrator can recover it.
 - A failed upload leaves the server's former version.
 - `open` checks the server's version, and no content is cached while a file is closed.
+- A read returns the bytes that were requested, whatever the server makes of `Range` (`reader`).
 - A spool does not make the node short of disk space (`space`).
 
 A request passes through `protocol` (the kernel's messages) and `operations` (their meaning). `tree` caches the names,
 `uploads` decides what is sent, and `spool` keeps it until then. `server` has the operations on the server's files,
-which `remote_control` passes to rclone.
+which `remote_control` passes to rclone. `trial` tries them on a server that is being added.
 
 Each request has a thread, because any of them may wait for the server. Like `worker`, the package imports only the
 standard library.

@@ -9,7 +9,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -20,7 +19,7 @@ from windlass.plugin.hostfs.cgroup_files import CGROUPS
 from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_storage.remote.filesystem.spool import Spool
-from windlass_storage.remote.programs import environment, require
+from windlass_storage.remote.programs import environment, python_command, require
 from windlass_storage.remote.rclone.files import remote_environment, remote_path, require_rclone
 from windlass_storage.remote.share import Address
 from windlass_storage.remote.worker.layout import ShareError
@@ -30,8 +29,7 @@ STOP_SECONDS = 2.0
 CGROUP = "windlass-mounts"
 SYSTEMD_HIERARCHIES = (CGROUPS, CGROUPS / "systemd", CGROUPS / "unified")
 OWN_CGROUPS = Path("/proc/self/cgroup")
-_START = "import sys; sys.path.append(sys.argv[1]); from windlass_storage.remote.filesystem.main import main; main()"
-FILE_SYSTEM = (sys.executable, "-I", "-S", "-c", _START, str(Path(__file__).parents[3]))
+FILE_SYSTEM = python_command("windlass_storage.remote.filesystem.main")
 
 
 def wait_until(is_done: Callable[[], object], seconds: float) -> bool:
@@ -50,6 +48,7 @@ class Daemon:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
+        self.settings = directory / "settings.json"
         self.source = f"windlass-{hashlib.sha256(bytes(directory)).hexdigest()[:24]}"
         """Its mounts' name in the mount table."""
 
@@ -86,7 +85,7 @@ class Daemon:
             "scheme": address.scheme,
             "revision": os.urandom(8).hex(),
         }
-        write_atomically(self.directory / "settings.json", json.dumps(settings))
+        write_atomically(self.settings, json.dumps(settings))
         write_atomically(self.directory / "secret", json.dumps(dict(secret)), sync=True)
 
     def start(self, target: str, node_name: str, aside: Path) -> None:
@@ -97,7 +96,7 @@ class Daemon:
             "owner": hashlib.sha256(f"{node_name}/{self.directory.name}".encode()).hexdigest()[:24],
             "target": target,
             "fusermount": require("fusermount3"),
-            "settings": str(self.directory / "settings.json"),
+            "settings": str(self.settings),
             "spool": spool.directory,
             "aside": spool.aside,
             "pid_file": str(self.directory / "pid"),

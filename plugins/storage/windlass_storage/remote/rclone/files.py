@@ -123,8 +123,8 @@ def _obscured(password: str) -> str:
     return done.stdout.strip()
 
 
-def explain(log: str, secret: Mapping[str, str]) -> str:
-    """Return the last entry of rclone's log, without credentials. Pure."""
+def explain(log: str, secret: Mapping[str, str], *, names_credentials: bool = True) -> str:
+    """Return the last entry of rclone's log, without credentials. It `names_credentials` as a denial's cause. Pure."""
     entry: list[str] = []
     for line in log.splitlines():
         entry = [_LOG_TIME.sub("", line)] if _LOG_TIME.match(line) else [*entry, line.strip()]
@@ -132,7 +132,7 @@ def explain(log: str, secret: Mapping[str, str]) -> str:
     is_rejected = _REJECTED.search(message)
     for value in filter(None, map(secret.get, SECRET_OPTIONS)):
         message = message.replace(value, "***")
-    if is_rejected:
+    if is_rejected and names_credentials:
         return f"the server rejects the credentials; set them with `windlass storage add` ({message[:300]})"
     return message[:400]
 

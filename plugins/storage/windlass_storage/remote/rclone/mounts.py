@@ -19,6 +19,7 @@ from windlass_storage.remote.rclone.apparmor import apparmor_advice
 from windlass_storage.remote.rclone.daemon import Daemon, wait_until
 from windlass_storage.remote.rclone.files import RcloneFiles, explain, require_rclone
 from windlass_storage.remote.rclone.mount_caches import describe_caches
+from windlass_storage.remote.rclone.trial import try_server
 from windlass_storage.remote.service import Staging
 from windlass_storage.remote.share import Share
 from windlass_storage.remote.worker.layout import DATA, Layout, ShareError
@@ -96,6 +97,11 @@ class RcloneService:
             finally:
                 daemon.stop()
                 detach(target)
+
+    def try_operations(self) -> None:
+        """Try the server."""
+        with self._temporary_directory() as directory:
+            try_server(directory, self.share.address, dict(self.secret))
 
     def stage(self, staging: Staging) -> bool:
         """Start the mount's process, or give a running one new credentials."""

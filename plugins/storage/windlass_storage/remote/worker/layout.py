@@ -15,6 +15,7 @@ from typing import Any, Protocol
 RECORD = "volume.json"
 DATA = "data"
 WRITER = "writer"
+TRIAL_PREFIX = "windlass-trial-"
 MARKER_TEXT = "Windlass keeps volumes here. It does not mount them without this file.\n"
 
 
@@ -87,6 +88,20 @@ class Layout:
         self._files.remove_file(path)
         if found != path:
             raise ShareError("a file that was written could not be read back")
+
+    def try_directories(self) -> None:
+        """Create, change, list and remove a directory like a volume's."""
+        path = TRIAL_PREFIX + os.urandom(8).hex()
+        try:
+            self._files.write(f"{path}/{RECORD}", "first")
+            self._files.write(f"{path}/{RECORD}", "second")
+            self._files.make_data(f"{path}/{DATA}")
+            if self._files.read(f"{path}/{RECORD}") != "second":
+                raise ShareError("a file that was replaced has kept its content; mount the share without its cache")
+            if not {RECORD, DATA} <= set(self._files.names(path)):
+                raise ShareError("a new directory is not listed; mount the share without its cache")
+        finally:
+            self._files.remove_tree(path)
 
     def mark(self) -> None:
         """Write the marker."""

@@ -1,7 +1,9 @@
 """`windlass storage add` for a class that has claims, with the real driver on a simulated node."""
 
+import re
 import subprocess
 import sys
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,7 +18,9 @@ from windlass_kinds.objects.volumes import is_default_class
 from windlass_kinds.rules.remote_volumes import SECRET_CLASS
 from windlass_storage.remote import cli
 from windlass_storage.remote.driver import RemoteDriver
+from windlass_storage.remote.kernel_mounts import KernelService
 from windlass_storage.remote.share import Share
+from windlass_storage.remote.worker.layout import ShareError
 
 pytestmark = pytest.mark.root
 
@@ -98,6 +102,17 @@ def test_address_and_password_change_together(site, tmp_path):
         wait_until(lambda: not list(new.root.glob(f"*/{volume}")))
     finally:
         new.stop()
+
+
+def test_failed_trial_rejects_a_server_unless_the_class_already_uses_it(site, tmp_path, monkeypatch):
+    share = mounted_share(tmp_path / "share")
+    site.storage("add", "nas", share)
+    monkeypatch.setattr(KernelService, "try_operations", Mock(side_effect=ShareError("it is no good")))
+    assert "it is no good" in site.storage("add", "other", share, code=1)
+    assert "it is no good" in site.storage("add", "nas", copy_of(share, "copy"), code=1)
+    output = site.storage("add", "nas", share, "--reclaim-policy", "Retain")
+    assert re.search(r"warning: .*it is no good.*changed to Retain", output, re.DOTALL)
+    assert len(list(share.iterdir())) == 1  # the marker
 
 
 def test_interrupted_change_of_the_reclaim_policy_is_completed(site, tmp_path, monkeypatch):

@@ -12,6 +12,7 @@ prefix `metallb.universe.tf/`. Those other than `loadBalancerIPs` and `allow-sha
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -252,6 +253,7 @@ class LoadBalancerController:
 
     async def _use_node_addresses(self, service: Obj) -> float | None:
         if self._is_third_party(service):
+            await self._withdraw(service)
             return None
         self._warn_of_annotations(service)
         nodes = self._nodes.list()
@@ -271,6 +273,14 @@ class LoadBalancerController:
             return await self._give_way(service)
         await self._write(service, addresses, "", on_nodes=True)
         return None
+
+    async def _withdraw(self, service: Obj) -> None:
+        """Leave the addresses to another controller. Of the records, keep only the Node addresses that it has left."""
+        shown = balancer_ips(service)
+        remaining = [ip for ip in assigned_addresses(service) if ip in shown]
+        self._release(key_of(service))
+        with suppress(NotFoundError):
+            await self._records.write(service, shown, {NODE_ADDRESSES: ",".join(remaining)})
 
     def _is_third_party(self, service: Obj) -> bool:
         """Return whether a Service has an address or a host name that is not a Node's.
@@ -339,6 +349,8 @@ class LoadBalancerController:
         loses_addresses = bool(on_nodes) and not self._is_third_party(service)
         if loses_addresses:
             await self._write(service, [], "")
+        else:
+            await self._withdraw(service)
         if loses_addresses or not balancer_ips(service):
             self._warn(service, reason)
         return RETRY_SECONDS

@@ -287,6 +287,35 @@ async def test_an_address_from_another_controller_stays(cluster):
     assert await where(cluster, "theirs") == (["203.0.113.7"], None)
 
 
+async def has_records(cluster, name, expected):
+    return balancer_records(await cluster.client.get(SERVICES, name, "default")) == expected
+
+
+@pytest.mark.parametrize(
+    ("addresses", "records"), [(["203.0.113.7"], {}), (["192.0.2.2", "203.0.113.7"], {NODE_ADDRESSES: "192.0.2.2"})]
+)
+async def test_no_condition_names_an_address_that_another_controller_has_replaced(cluster, addresses, records):
+    await without_pools(cluster)
+    await make(cluster, "web")
+    await gets(cluster, "web", "192.0.2.1", "192.0.2.2")
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": ip} for ip in addresses]}}}
+    await cluster.client.patch(SERVICES, "web", status, "default", subresource="status")
+    await cluster.eventually(lambda: has_records(cluster, "web", records))
+    assert await where(cluster, "web") == (addresses, None)
+
+
+@pytest.mark.parametrize("config", [{}, {"node_addresses": False}])
+async def test_no_node_announces_an_address_outside_the_pools(cluster, config):
+    await make(cluster, "web")
+    announced = {"type": ANNOUNCED_BY, "status": "True", "reason": "Assigned", "message": "n1"}
+    announced["lastTransitionTime"] = "2026-01-01T00:00:00Z"
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": "203.0.113.7"}]}, "conditions": [announced]}}
+    await cluster.client.patch(SERVICES, "web", status, "default", subresource="status")
+    await without_pools(cluster, **config)
+    await cluster.eventually(lambda: has_records(cluster, "web", {}))
+    assert await where(cluster, "web") == (["203.0.113.7"], None)
+
+
 async def test_node_addresses_can_be_turned_off(cluster):
     await without_pools(cluster, node_addresses=False)
     await make(cluster, "web")

@@ -22,7 +22,7 @@ from windlass.client import Client, load_kubeconfig
 from windlass.errors import WindlassError
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_cluster.api import Api, read_nodes
+from windlass_cluster.api import Api, error_message, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.clients import check_clients
@@ -77,6 +77,10 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     cluster = Cluster.load(data_dir)
     running = ProcessTable(data_dir.run, data_dir.logs).running()
     nodes = read_nodes(cluster, data_dir) if cluster is not None and running else []
+    lost_address = degradations.lost_address(cluster, data_dir) if cluster is not None else ""
+    if lost_address:  # first, because it causes other failures
+        detail, _, fix = lost_address.partition(". ")
+        yield Finding(Level.FAILED, "address", detail, fix)
     if cluster is not None and cluster.runtime == "hollow":
         yield Finding(Level.SKIPPED, "machine", "the hollow runtime only simulates containers")
     elif cluster is None or cluster.has_agents:
@@ -85,6 +89,16 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     if memory:
         yield memory
     yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
+    yield from _stored_data(cluster, data_dir, running)
+    if cluster is None or not running:
+        yield Finding(Level.SKIPPED, "cluster", f"no cluster is running in {data_dir.root}")
+    elif lost_address and not nodes:
+        yield Finding(Level.SKIPPED, "cluster", "the API server cannot be reached without the Node address")
+    else:
+        yield from _running_cluster(cluster, data_dir, running, nodes)
+
+
+def _stored_data(cluster: Cluster | None, data_dir: DataDir, running: Collection[str]) -> Iterator[Finding]:
     if cluster is not None and cluster.has_member:
         yield from check_ensemble(data_dir, is_running=bool(running))
     has_sqlite = cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists()
@@ -98,10 +112,6 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     prepared_ca = check_prepared_ca(data_dir)
     if prepared_ca:
         yield prepared_ca
-    if cluster is None or not running:
-        yield Finding(Level.SKIPPED, "cluster", f"no cluster is running in {data_dir.root}")
-        return
-    yield from _running_cluster(cluster, data_dir, running, nodes)
 
 
 def _certificates(cluster: Cluster, data_dir: DataDir) -> Finding:
@@ -180,7 +190,7 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
     if nodes and len(ready) == len(nodes):
         yield Finding(Level.OK, "nodes", f"{len(ready)} Ready")
     else:
-        detail = f"{len(ready)} of {len(nodes)} Nodes are Ready" if nodes else f"{cluster.server} lists no Node"
+        detail = f"{len(ready)} of {len(nodes)} Nodes are Ready" if nodes else _why_no_nodes(cluster, data_dir)
         yield Finding(Level.FAILED, "nodes", detail, f"run `windlass status`, and read the logs in {data_dir.logs}")
     if ready and not cluster.joined:
         with closing(Api.of(cluster, data_dir)) as api:
@@ -201,6 +211,15 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         if untested:
             detail = f"not tested on {', '.join(untested)}: this machine's busybox is for another architecture"
             yield Finding(Level.SKIPPED, "pods", detail)
+
+
+def _why_no_nodes(cluster: Cluster, data_dir: DataDir) -> str:
+    path = f"/api/v1/nodes/{cluster.node_name}" if cluster.joined else "/api/v1/nodes"
+    with closing(Api.of(cluster, data_dir)) as api:
+        code, body = api.fetch(path)
+    if code == 200:
+        return f"{cluster.server} lists no Node"
+    return f"the Nodes cannot be read from {cluster.server}: {error_message(code, body)}"
 
 
 def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Finding]:

@@ -11,12 +11,13 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.host import run_program
 from windlass_cluster.hosts import addresses, host_network
+from windlass_hostlib.nft_support import describe_missing, missing_parts
 
 API_PORT = 6443
 
 
 def check_nftables() -> Finding:
-    """Check that nft is installed and the kernel accepts it."""
+    """Check that nft is installed and that the kernel has the parts of nftables that the rules use."""
     consequence = "pods have no egress and NetworkPolicies are not enforced"
     version = run_program("nft", "--version")
     if version is None:
@@ -25,6 +26,10 @@ def check_nftables() -> Finding:
     if can(Ability.NETWORK) and run_program("nft", "list", "tables") is None:
         fix = "run `modprobe nf_tables` on the host"
         return Finding(Level.FAILED, "nftables", f"`nft list tables` fails: {consequence}", fix)
+    missing = describe_missing(missing_parts()) if can(Ability.NETWORK) else ""
+    if missing:
+        detail, _, fix = missing.partition("; ")
+        return Finding(Level.WARNING, "nftables", detail, fix)
     return Finding(Level.OK, "nftables", version.partition("(")[0].strip())
 
 
@@ -76,11 +81,11 @@ def check_ports(cluster: Cluster | None, running: Collection[str]) -> Finding:
         return Finding(Level.SKIPPED, "ports", "the API server has no address on this machine")
     address = cluster.address if cluster else LOOPBACK
     port = cluster.port if cluster else API_PORT
-    if "apiserver" in running:
-        return Finding(Level.OK, "ports", f"the API server listens on {address}:{port}")
     if not is_local_address(address):
         fix = "run `windlass up --node-ip ADDRESS` with one of its addresses"
         return Finding(Level.FAILED, "ports", f"this machine no longer has the Node address {address}", fix)
+    if "apiserver" in running:
+        return Finding(Level.OK, "ports", f"the API server listens on {address}:{port}")
     if not is_port_free(address, port):
         fix = f"stop the program that `ss -ltnp sport = {port}` shows, or run `windlass up --port PORT`"
         return Finding(Level.FAILED, "ports", f"{address}:{port} is not available", fix)

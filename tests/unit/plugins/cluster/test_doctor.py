@@ -81,10 +81,28 @@ def test_a_port_in_use_fails_unless_the_api_server_has_it():
         assert network.check_ports(cluster, {"apiserver"}).level is Level.OK
 
 
-def test_a_lost_node_address_is_not_taken_for_a_port_in_use(monkeypatch):
+@pytest.mark.parametrize("running", [(), {"apiserver"}])
+def test_a_lost_node_address_is_not_taken_for_a_port_in_use(monkeypatch, running):
     monkeypatch.setattr(network, "is_local_address", lambda _: False)
-    finding = network.check_ports(Cluster("sqlite", "docker", 6443, "n1", "192.0.2.10", ""), ())
+    finding = network.check_ports(Cluster("sqlite", "docker", 6443, "n1", "192.0.2.10", ""), running)
     assert (finding.level, finding.detail) == (Level.FAILED, "this machine no longer has the Node address 192.0.2.10")
+
+
+def test_a_lost_node_address_is_the_first_finding(monkeypatch, tmp_path):
+    monkeypatch.setattr(doctor.Cluster, "load", lambda _: Cluster("sqlite", "hollow", 6443, "n1", "192.0.2.10", ""))
+    monkeypatch.setattr(doctor.degradations, "is_local_address", lambda _: False)
+    first = next(doctor._findings(DataDir(tmp_path)))
+    assert (first.level, first.detail) == (Level.FAILED, "this machine no longer has the Node address 192.0.2.10")
+    assert "windlass up --node-ip ADDRESS" in first.fix
+
+
+@pytest.mark.parametrize(
+    ("response", "expected"), [((0, b"connection refused"), ": connection refused"), ((200, b"{}"), "lists no Node")]
+)
+def test_nodes_that_cannot_be_read_are_not_said_to_be_missing(monkeypatch, tmp_path, response, expected):
+    api = SimpleNamespace(fetch=lambda _path: response, close=lambda: None)
+    monkeypatch.setattr(doctor.Api, "of", lambda *_: api)
+    assert next(doctor._cluster(CLUSTER, DataDir(tmp_path), [])).detail.endswith(expected)
 
 
 def test_a_machine_without_name_servers_gets_a_warning(monkeypatch):

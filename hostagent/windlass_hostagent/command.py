@@ -176,7 +176,7 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     default="auto",
     show_default=True,
     help=(
-        "Service proxy: nftables, userspace, a plugin's or none. auto uses nftables if available, otherwise userspace."
+        "Service proxy: nftables, userspace, a plugin's or none. auto uses nftables if it works, otherwise userspace."
     ),
 )
 @click.option(

@@ -55,7 +55,7 @@ from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.config.host_dns import RESOLV_CONF
 from windlass_hostagent.pods.config.security import RUNTIME_DEFAULT, UNCONFINED, SecurityDefaults
 from windlass_hostagent.pods.options import PodOptions, default_parallel_starts
-from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks
+from windlass_hostagent.services.choice import DriverChoice
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
 from windlass_hostagent.unbuilt import UnbuiltDriver, build_or_placeholder, build_or_skip
 from windlass_hostlib.node_claims import own_claim
@@ -265,24 +265,28 @@ def with_replacements(config: AgentConfig, plugins: PluginManager) -> AgentConfi
     return replace(config, proxy=proxy, network_policies=policies)
 
 
-def build_proxy(config: AgentConfig, node_name: str, manager: PluginManager) -> ProxyDriver | None:
+def build_proxy(
+    config: AgentConfig, node_name: str, manager: PluginManager, choice: DriverChoice | None = None
+) -> ProxyDriver | None:
     """Build the Service proxy; None if it is disabled or the node is simulated. Raises ConfigError and PluginError."""
-    name = config.proxy
-    if name == "auto":
-        name = choose_proxy() if _has_network(config) else "none"
-    return _build_chosen(hookspecs.register_service_proxies, name, config, node_name, manager)
+    build = partial(_build_chosen, hookspecs.register_service_proxies, config, node_name, manager)
+    if config.proxy != "auto":
+        return build(config.proxy)
+    return (choice or DriverChoice()).proxy(build) if _has_network(config) else None
 
 
-def build_policies(config: AgentConfig, node_name: str, manager: PluginManager) -> PolicyDriver | None:
+def build_policies(
+    config: AgentConfig, node_name: str, manager: PluginManager, choice: DriverChoice | None = None
+) -> PolicyDriver | None:
     """Build the NetworkPolicy driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
-    name = config.network_policies
-    if name == "auto":
-        name = choose_policies() if can(Ability.POD_NETWORK) and _has_network(config) else "none"
-    return _build_chosen(hookspecs.register_policy_drivers, name, config, node_name, manager)
+    build = partial(_build_chosen, hookspecs.register_policy_drivers, config, node_name, manager)
+    if config.network_policies != "auto":
+        return build(config.network_policies)
+    return (choice or DriverChoice()).policies(build) if can(Ability.POD_NETWORK) and _has_network(config) else None
 
 
 def _build_chosen(
-    hook: DriverHook, name: str, config: AgentConfig, node_name: str, manager: PluginManager
+    hook: DriverHook, config: AgentConfig, node_name: str, manager: PluginManager, name: str
 ) -> Any | None:
     extension = None if name == "none" else build_extension(manager, hook, name, node_name, config.data_dir)
     return extension.driver if extension else None
@@ -422,6 +426,11 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         return build_or_placeholder(plugins, hook, name, partial(build, config, node_name, plugins))
 
     network = only_driver(hookspecs.register_network_drivers, config.network, build_network)
+    choice = DriverChoice()
+    proxy = only_driver(hookspecs.register_service_proxies, config.proxy, partial(build_proxy, choice=choice))
+    policies = only_driver(
+        hookspecs.register_policy_drivers, config.network_policies, partial(build_policies, choice=choice)
+    )
     options = pod_options(config, log_root(plugins) if runtime_name != "hollow" else "")
     settings = NodeSettings(
         node_name=node_name,
@@ -438,9 +447,9 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         probe_nodes=plugins.section(PLUGIN).get("probe_nodes", True),
         maintenance=maintenance_settings(config),
         pod_options=options,
-        proxy=only_driver(hookspecs.register_service_proxies, config.proxy, build_proxy),
-        policies=only_driver(hookspecs.register_policy_drivers, config.network_policies, build_policies),
-        degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),
+        proxy=proxy,
+        policies=policies,
+        degraded=choice.degradations() if _has_network(config) else (),
         dns=build_dns(config, node_name, plugins) if network is not None else None,
         devices=build_device_drivers(config, node_name, plugins),
         listeners=build_extensions(plugins, hookspecs.register_container_listeners, node_name, config.data_dir),

@@ -13,7 +13,8 @@ MEANINGS = {
     "EgressNotLimited": "The node cannot block the egress of a [drill](../reference/backups.md#egress-in-a-drill), so it starts no pod.",
     "HostFirewall": "A firewall may drop the cluster's traffic, and Windlass cannot change it.",
     "InvalidTrustedSource": "An entry of [`windlass.dev/trusted-sources`](#routing-to-pods) is neither an address nor a range.",
-    "NftablesUnavailable": "`nft` is missing or unusable. Services use a slower proxy, and NetworkPolicies are not enforced.",
+    "NftablesUnavailable": "`nft` is missing, or the kernel rejects the rules. The message names what is missing, and "
+    "whether Services use a slower proxy or NetworkPolicies are not enforced.",
     "NoEncryption": "WireGuard does not work on this node.",
     "NeighbourTableFull": "The kernel's ARP table is nearly full. Raise the limit that the message names.",
     "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster, and other machines can route to them.",

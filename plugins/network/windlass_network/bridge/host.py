@@ -29,6 +29,7 @@ from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
 from windlass_hostlib.hostnet.ipam import FileIpam
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.hostnet.traffic import DNS_PORTS, NODE_LINK, ClusterTraffic, Port, Tunnel
+from windlass_hostlib.nft_support import FIB, load_ruleset, missing_parts
 from windlass_network.bridge import forwarding, links, ruleset, sources
 from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.neighbour_table import neighbour_degradations
@@ -67,6 +68,7 @@ class HostIntegration:
         self._mode = mode
         self._masquerade = masquerade
         self._lock = threading.Lock()
+        self._has_fib = True
         self._applied = ""
         """The ruleset that is in the kernel, '' if there is none."""
         self.ipams: Sequence[FileIpam] = ()
@@ -228,24 +230,26 @@ class HostIntegration:
         return [cidr for peer in peers for cidr in peer.pod_cidrs if self._mode != VXLAN]
 
     def _sync_table(self, plan: ruleset.TablePlan, host: HostRoutes, *, force: bool) -> list[Degradation]:
-        wanted = ruleset.ruleset(plan, host)
+        wanted = ruleset.ruleset(plan, host, has_fib=self._has_fib)
         if wanted == self._applied and not force:
             return []
         try:
             with self.monitor.own_transaction(replaces_table=True):
-                run_tool("nft", "-f", "-", stdin=wanted)
+                load_ruleset(wanted)
         except NetworkDriverError as error:
             self._applied = ""
+            if self._has_fib and FIB in missing_parts():
+                self._has_fib = False
+                return self._sync_table(plan, host, force=force)
             effects = ["pods cannot reach addresses outside the cluster"] if plan.masquerade else []
             effects.append("neighbours with a route to pods can reach them")
             if plan.private_address:
                 effects.append(f"neighbours with a route to {plan.private_address} can reach the API")
             if any(plan.closed_links.values()):
                 effects.append("the host routes between its links")
-            message = (
-                f"Without nftables rules, {' and '.join(effects)} ({error}). "
-                f"Install the package nftables: {install_hint('nftables')}."
-            )
+            message = f"Without nftables rules, {' and '.join(effects)} ({error})."
+            if not find_tool("nft"):
+                message += f" Install the package nftables: {install_hint('nftables')}."
             return [Degradation(DegradedCondition.NETWORK, "NoNftablesRules", message)]
         self._applied = wanted
         return []

@@ -51,8 +51,8 @@ def removal(bridge: str) -> str:
     return f"table inet {table_name(bridge)}\ndelete table inet {table_name(bridge)}\n"
 
 
-def ruleset(plan: TablePlan, host: HostRoutes) -> str:
-    """Return the commands that replace the table in one transaction."""
+def ruleset(plan: TablePlan, host: HostRoutes, *, has_fib: bool = True) -> str:
+    """Return the commands that replace the table in one transaction. Some kernels lack the expression `fib`."""
     versions = sorted({network.version for network in plan.own})
     unrouted = [rule for version in versions for rule in _unrouted_rules(plan, host, version)]
     masquerade = [_masquerade_rule(plan, host, version) for version in versions if plan.masquerade]
@@ -66,10 +66,15 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
         "unrouted": ["tcp flags & (syn | ack) != syn accept", "reject with icmpx type host-unreachable"],
         "prerouting": [
             "type filter hook prerouting priority -150;",
-            *_tunnel_rules(plan),
+            *_tunnel_rules(plan, has_fib=has_fib),
             *_private_address_rules(plan),
         ],
-        "input": ["type filter hook input priority 10;", *to_metadata, *to_services, *_own_address_rules(plan, host)],
+        "input": [
+            "type filter hook input priority 10;",
+            *to_metadata,
+            *to_services,
+            *_own_address_rules(plan, host, has_fib=has_fib),
+        ],
         "forward": [
             "type filter hook forward priority 10;",
             *to_metadata,
@@ -81,6 +86,9 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
         "output": ["type filter hook output priority 10;", *unrouted],
         "postrouting": ["type nat hook postrouting priority 101;", *masquerade],
     }
+    if not has_fib and plan.tunnel_peers is not None:
+        # What reaches this hook is for a local address.
+        chains["tunnel-input"] = ["type filter hook input priority -150;", *_from_peers(plan), f"{VXLAN_MATCH} drop"]
     body = "".join(f"chain {name} {{\n" + "\n".join(lines) + "\n}\n" for name, lines in chains.items())
     return f"{removal(plan.bridge)}table inet {table_name(plan.bridge)} {{\n{body}}}\n"
 
@@ -141,12 +149,13 @@ def _pod_address_rules(plan: TablePlan) -> list[str]:
     return [f"{match} {state} jump members-only" for match in to_pods for state in untranslated]
 
 
-def _own_address_rules(plan: TablePlan, host: HostRoutes) -> list[str]:
+def _own_address_rules(plan: TablePlan, host: HostRoutes, *, has_fib: bool) -> list[str]:
     """Guard the addresses of the bridge and the tunnels, and the cluster IPs of the userspace proxy."""
     addresses = [ipaddress.ip_network(own.network_address + offset) for own in plan.own for offset in (0, 1)]
     addresses += [part for cidr in plan.service_cidrs for part in host.free(cidr)]
-    # A network that the host has just joined keeps its addresses.
-    untranslated = "ct status & dnat == 0 fib daddr . iif type != local"
+    untranslated = "ct status & dnat == 0"
+    if has_fib:  # a network that the host has just joined keeps its addresses, even before the next sync
+        untranslated += " fib daddr . iif type != local"
     return [f"{match} {untranslated} jump members-only" for match in nft_matches("daddr", addresses)]
 
 
@@ -161,15 +170,22 @@ def _private_address_rules(plan: TablePlan) -> list[str]:
     return rules
 
 
-def _tunnel_rules(plan: TablePlan) -> list[str]:
+def _tunnel_rules(plan: TablePlan, *, has_fib: bool) -> list[str]:
     """Accept VXLAN only from nodes. A pod's would be masqueraded, and then look like its node's."""
     if plan.tunnel_peers is None:
         return []
-    peers = [ipaddress.ip_network(address) for address in plan.tunnel_peers]
-    known = [f"{NFT_FAMILIES[peers[0].version]} saddr {nft_set(peers)}"] if peers else []
-    from_pods = [f'{VXLAN_MATCH} iifname "{plan.bridge}" {match.replace("saddr", "daddr")} drop' for match in known]
-    accepted = [f'{VXLAN_MATCH} iifname != "{plan.bridge}" {match} accept' for match in known]
-    return [*from_pods, *accepted, f"{VXLAN_MATCH} fib daddr type local drop"]
+    from_pods = [f'{VXLAN_MATCH} iifname "{plan.bridge}" {match} drop' for match in _peer_matches(plan, "daddr")]
+    from_others = [f"{VXLAN_MATCH} fib daddr type local drop"] if has_fib else []
+    return [*from_pods, *_from_peers(plan), *from_others]
+
+
+def _from_peers(plan: TablePlan) -> list[str]:
+    return [f'{VXLAN_MATCH} iifname != "{plan.bridge}" {match} accept' for match in _peer_matches(plan, "saddr")]
+
+
+def _peer_matches(plan: TablePlan, side: str) -> list[str]:
+    peers = [ipaddress.ip_network(address) for address in plan.tunnel_peers or ()]
+    return [f"{NFT_FAMILIES[peers[0].version]} {side} {nft_set(peers)}"] if peers else []
 
 
 def _closed_link_rules(plan: TablePlan) -> list[str]:

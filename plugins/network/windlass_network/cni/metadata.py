@@ -8,6 +8,7 @@ from windlass import NetworkDriverError
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
+from windlass_hostlib.nft_support import load_ruleset
 from windlass_network.bridge import metadata
 from windlass_network.host_routes import nft_matches
 from windlass_network.nftables.generation import read_generation
@@ -46,7 +47,7 @@ class MetadataTable:
                 return
             try:
                 if wanted != self._applied or _listing() != self._listing:
-                    run_tool("nft", "-f", "-", stdin=wanted)
+                    load_ruleset(wanted)
                     self._listing = _listing()
             except NetworkDriverError as error:
                 self._applied = ""

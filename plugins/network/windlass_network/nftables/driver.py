@@ -21,6 +21,7 @@ from windlass.plugin.interfaces.network import NodePeer
 from windlass.plugin.interfaces.proxy import POD_PREFIX, NodeProxyConfig, ProxyProblem, Served, ServiceKey
 from windlass_hostlib.hostnet.inbound.model import Filter
 from windlass_hostlib.hostnet.namespaces import entered
+from windlass_hostlib.nft_support import try_ruleset
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
 from windlass_network.netlink import link_names, with_netlink
 from windlass_network.nftables.bridged import filter_bridges_of
@@ -32,6 +33,7 @@ from windlass_network.nftables.nft import Nft
 from windlass_network.nftables.node_ports import listeners_on, plan_node_ports, ports_on_node, read_listeners
 from windlass_network.nftables.ruleset import Rendered, pick_chain, picks_for, place_of, render, rules_of, skeleton
 from windlass_network.nftables.state import TableState
+from windlass_network.nftables.trial import sample_table
 from windlass_network.services import kernel
 from windlass_network.services.frontends import Frontend, age_of, family_of, plan_frontends
 from windlass_network.services.link_addresses import LinkAddresses, claimed
@@ -91,6 +93,10 @@ class NftablesProxy:
         if self._config is None:
             raise NetworkDriverError("the node's proxy has not been set up")
         return self._config
+
+    def try_rules(self) -> str:
+        """Return why the kernel rejects the table, or ''. Blocks, and changes nothing."""
+        return try_ruleset(sample_table())
 
     async def setup(self, config: NodeProxyConfig) -> None:
         """Route the Service ranges. The rules are installed by the first `sync`."""

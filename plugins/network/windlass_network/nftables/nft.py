@@ -8,6 +8,7 @@ from contextlib import suppress
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass_hostlib.hostnet.namespaces import entered
+from windlass_hostlib.nft_support import explain_failure
 from windlass_hostlib.tool_input import whole_input
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.library import Session
@@ -77,7 +78,7 @@ class Nft:
         else:
             code, _, err = await self._run("-f", "-", text=text)
         if code:
-            raise NetworkDriverError(f"nft: {err.strip()[:MAX_ERROR_CHARS]}")
+            raise NetworkDriverError(await asyncio.to_thread(explain_failure, f"nft: {err.strip()[:MAX_ERROR_CHARS]}"))
 
     async def _run_small(self, session: Session, text: str) -> tuple[int, str]:
         """Use the library. If it is missing or hangs, use the command from now on."""

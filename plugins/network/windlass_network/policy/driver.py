@@ -13,6 +13,7 @@ from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.policy import PolicyKey, PolicyState
 from windlass_hostlib.hostnet.namespaces import entered
+from windlass_hostlib.nft_support import TRIAL_TABLE, try_ruleset
 from windlass_network.nftables.bridged import filter_bridges_of
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.plan import plan_changes
@@ -44,6 +45,10 @@ class NftablesPolicies:
         self._filtered: set[str] = set()
         """Addresses of pods whose bridge is known to be filtered."""
         self._lock = asyncio.Lock()
+
+    def try_rules(self) -> str:
+        """Return why the kernel rejects the table, or ''. Blocks, and changes nothing."""
+        return try_ruleset(skeleton(TRIAL_TABLE))
 
     async def setup(self) -> None:
         """Check that the kernel can filter packets between two pods of one bridge."""

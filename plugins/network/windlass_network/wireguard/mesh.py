@@ -24,6 +24,7 @@ from windlass_hostlib.encryption import TUNNELS, Report, Setting, Stage, Tunnel
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.hostnet.traffic import ClusterTraffic, Port
+from windlass_hostlib.nft_support import load_ruleset
 from windlass_network.host_routes import HostRoutes
 from windlass_network.netlink import add_address, ignoring, index_of, remove_link
 from windlass_network.nftables.generation import read_generation
@@ -131,7 +132,7 @@ class Mesh:
             tunnel_machines=[str(INTERNAL), *(peer.address for peer in self.peers if peer.address)],
         )
         if (wanted, traffic, read_generation()) != self._filtered:
-            run_tool("nft", "-f", "-", stdin=wanted)
+            load_ruleset(wanted)
             self.firewall_problems = open_firewall(traffic)
             self._filtered = wanted, traffic, read_generation()
 

@@ -3,6 +3,7 @@
 import contextlib
 import ipaddress
 import os
+import shutil
 import socket
 
 import pytest
@@ -220,9 +221,8 @@ async def test_an_offline_host_reaches_services_after_its_bridge_was_recreated(l
 
 
 async def test_without_nft_the_bridge_works_and_reports_what_is_missing(lab, monkeypatch):
-    monkeypatch.setattr(
-        "windlass_hostlib.hostnet.tools.find_tool", lambda name: None if name == "nft" else find_tool(name)
-    )
+    which = shutil.which
+    monkeypatch.setattr(shutil, "which", lambda name, **options: None if name == "nft" else which(name, **options))
     bridge = BridgeDriver(namespace=lab.host)
     await bridge.setup(NodeNetworkConfig("n1", "192.0.2.1", ["10.244.1.0/24"], PODS, SERVICES, str(lab.directory)))
     await bridge.status()

@@ -4,41 +4,59 @@ import pytest
 
 from tests.support.privileges import simulate_root
 from windlass import NetworkDriverError
-from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks, why_not_nftables
+from windlass_hostagent.services.choice import DriverChoice
+
+
+@pytest.fixture
+def install_nft(tmp_path, monkeypatch):
+    def install(script):
+        (tmp_path / "nft").write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / "nft").chmod(0o755)
+
+    simulate_root(monkeypatch)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    return install
+
+
+class Rejected:
+    def try_rules(self):
+        return "the kernel lacks nft_fib_inet"
 
 
 @pytest.mark.parametrize(
-    ("script", "proxy", "why"),
+    ("script", "why"),
     [
-        ("exit 0", "nftables", ""),
-        (
-            "echo Operation not permitted >&2; exit 1",
-            "userspace",
-            "nft does not work on this node: Operation not permitted",
-        ),
-        (None, "userspace", "nft is not installed"),
+        ("echo Operation not permitted >&2; exit 1", "nft does not work on this node (Operation not permitted)"),
+        (None, "nft is not installed. Install the package nftables"),
     ],
 )
-def test_the_choice_depends_on_nft(tmp_path, monkeypatch, script, proxy, why):
-    monkeypatch.setenv("PATH", str(tmp_path))
+def test_without_nft_both_drivers_fall_back(install_nft, script, why):
     if script is not None:
-        nft = tmp_path / "nft"
-        nft.write_text(f"#!/bin/sh\n{script}\n")
-        nft.chmod(0o755)
-    assert (choose_proxy(), why_not_nftables()) == (proxy, why)
-    assert choose_policies() == ("none" if why else "nftables")
-    simulate_root(monkeypatch)
-    reported = fallbacks(proxy="auto", policies="auto")
-    assert [why in one.message and "Install the package nftables" in one.message for one in reported] == [True] * bool(
-        why
-    )
-    assert fallbacks(proxy="userspace", policies="none") == []
+        install_nft(script)
+    choice = DriverChoice()
+    assert (choice.proxy(str), choice.policies(str)) == ("userspace", "none")
+    (reported,) = choice.degradations()
+    assert reported.message.startswith("NetworkPolicies are not enforced and Services use the slower")
+    assert why in reported.message
 
 
-def test_an_nft_that_hangs_is_an_error(tmp_path, monkeypatch):
-    (tmp_path / "nft").write_text("#!/bin/sh\nexec /bin/sleep 600\n")
-    (tmp_path / "nft").chmod(0o755)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr("windlass_hostagent.services.choice.NFT_SECONDS", 0.01)
+def test_each_driver_is_chosen_by_its_own_rules(install_nft):
+    install_nft("exit 0")
+    choice = DriverChoice()
+    assert (choice.policies(str), choice.degradations()) == ("nftables", [])
+    assert choice.proxy(lambda name: Rejected() if name == "nftables" else name) == "userspace"
+    (reported,) = choice.degradations()
+    assert reported.message.startswith("Services use the slower userspace proxy")
+    assert "nft_fib_inet" in reported.message
+
+
+@pytest.mark.usefixtures("install_nft")
+def test_an_explicit_choice_is_no_degraded_state():
+    assert DriverChoice().degradations() == []
+
+
+def test_an_nft_that_hangs_is_an_error(install_nft, monkeypatch):
+    install_nft("exec /bin/sleep 600")
+    monkeypatch.setattr("windlass_hostlib.nft_support.NFT_SECONDS", 0.01)
     with pytest.raises(NetworkDriverError, match="did not finish"):
-        choose_proxy()
+        DriverChoice().proxy(str)

@@ -10,7 +10,14 @@ import click
 import tomli_w
 
 from windlass.cli.local.cluster import LOOPBACK
-from windlass.cli.local.command_lines import WINDLASS, Options, apiserver_options, command_line, manager_options
+from windlass.cli.local.command_lines import (
+    WINDLASS,
+    Options,
+    apiserver_options,
+    arguments,
+    command_line,
+    manager_options,
+)
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.recall import recall_plugins
@@ -22,9 +29,11 @@ from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import PluginState
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands.up import choose_cluster, up
 from windlass_cluster.lifecycle.members import members, runtime_endpoint
 from windlass_cluster.planning.command_lines import agent_options
 from windlass_cluster.planning.drivers import Drivers
+from windlass_cluster.processes import ProcessTable
 
 URL_PASSWORD = re.compile(r"(://[^/:@]*:)[^/@]*@")
 
@@ -43,8 +52,8 @@ def show(data_dir: DataDir, config_path: Path | None) -> None:
     These are the values of the next start. A key that is missing has no value, or one that its plugin chooses.
     """
     path = recall_plugins(data_dir, config_path)
-    cluster = Cluster.load(data_dir)
     plugins = load_checked_plugins(path)
+    cluster = _next_cluster(data_dir, path, plugins)
     planned = _planned_options(cluster, data_dir, plugins) if cluster else {name: {} for name in PROCESS_SECTIONS}
     with silenced():
         commands = process_commands(plugins)
@@ -52,6 +61,16 @@ def show(data_dir: DataDir, config_path: Path | None) -> None:
     shown = {name: _effective(commands[name], options, path) for name, options in planned.items() if name in commands}
     click.echo(f"# Configuration file: {ascii(str(path))[1:-1] if path else 'none'}\n")
     click.echo(tomli_w.dumps(_plain({**shown, "plugins": settings})), nl=False)
+
+
+def _next_cluster(data_dir: DataDir, path: Path | None, plugins: PluginManager) -> Cluster | None:
+    """Return the cluster as `up` would start it, or None if there is none yet. Raises ConfigError as `up` would."""
+    known = Cluster.load(data_dir)
+    if known is None:
+        return None
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    with up.make_context("up", arguments({"data_dir": data_dir.root, "config": path})) as context:
+        return choose_cluster(context, known, processes, Drivers(plugins, data_dir))
 
 
 def _planned_options(cluster: Cluster, data_dir: DataDir, plugins: PluginManager) -> dict[str, Options]:

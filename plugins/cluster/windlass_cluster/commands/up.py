@@ -342,19 +342,35 @@ def _apply_encryption(options: dict[str, Any], cluster: Cluster, data_dir: DataD
 
 def plan_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable, drivers: Drivers) -> Cluster:
     """Return the cluster that a context of `up` describes, after checking it. Changes nothing. Raises WindlassError."""
+    data_dir = context.params["data_dir"]
+    check_backups_kept(known, _config_of(context))
+    cluster = choose_cluster(context, known, processes, drivers)
+    if cluster.joined:
+        problem = lost_address(cluster, data_dir)
+        if problem:
+            raise ConfigError(problem)
+        return cluster
+    _check_machine(cluster, data_dir, processes, drivers)
+    check_store(data_dir, cluster, drivers)
+    return cluster
+
+
+def _config_of(context: click.Context) -> str:
+    path = context.params["config_path"]
+    return str(path.resolve()) if path else ""
+
+
+def choose_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable, drivers: Drivers) -> Cluster:
+    """Combine the command line, the file and the remembered options, without checking the machine or the store."""
     config_path = context.params["config_path"]
     data_dir = context.params["data_dir"]
-    config = str(config_path.resolve()) if config_path else ""
-    check_backups_kept(known, config)
+    config = _config_of(context)
     options = with_file_choices(context)
     if options["no_ingress"]:
         if context.get_parameter_source("ingress") is ParameterSource.COMMANDLINE:
             raise click.UsageError("--ingress cannot be combined with --no-ingress")
         options["ingress"] = ""
     if known is not None and known.joined:
-        problem = lost_address(known, data_dir)
-        if problem:
-            raise ConfigError(problem)
         chosen = {name: options[name] for name in ("max_pods", "ingress", "single_process")}
         chosen["auto_runtime"] = known.auto_runtime and options["runtime"] != known.runtime
         worker = replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
@@ -383,10 +399,7 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
     check_drivers(drivers.plugins, {"runtime": wanted.runtime, "network": wanted.network} if wanted.has_agents else {})
     if wanted.nodes:
         simulated.check_possible(wanted.nodes)
-    cluster = plan_addresses(wanted, known, data_dir, started=was_started(data_dir, processes))
-    _check_machine(cluster, data_dir, processes, drivers)
-    check_store(data_dir, cluster, drivers)
-    return cluster
+    return plan_addresses(wanted, known, data_dir, started=was_started(data_dir, processes))
 
 
 def _choose_runtime(options: dict[str, Any], drivers: Drivers, *, remembered: bool) -> str:

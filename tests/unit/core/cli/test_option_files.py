@@ -67,12 +67,23 @@ def test_up_takes_its_choices_from_the_file_and_show_prints_the_result(config, t
     assert (cluster.runtime, cluster.max_pods) == ("hollow", 50)
     shown = tomllib.loads(run_windlass(["config", "show", *where]).stdout)
     agent = {key: shown["hostagent"][key] for key in ("max_pods", "eviction_hard", "port", "image_gc_high", "node_ip")}
-    assert list(agent.values()) == [50, "memory.available<1Gi", 7001, 85, "127.0.0.1"]
+    assert list(agent.values()) == [200, "memory.available<1Gi", 7001, 85, "127.0.0.1"]
     assert (shown["apiserver"]["workers"], shown["manager"]["port"], shown["plugins"]["deadline_seconds"]) == (
         2,
         7000,
         10,
     )
+
+
+def test_show_prints_what_the_next_start_uses(config, tmp_path, monkeypatch):
+    monkeypatch.setattr(sequence, "_start", lambda *_: None)
+    where = ("--data-dir", str(tmp_path / "d"))
+    assert run_windlass(["up", "--no-restart", "--runtime", "hollow", "--max-pods", "50", *where]).exit_code == 0
+    path = config('[hostagent]\nnode_name = "other"\n[apiserver]\nstore = "memory"')
+    shown = tomllib.loads(run_windlass(["config", "show", "--config", str(path), *where]).stdout)
+    agent = shown["hostagent"]
+    assert (agent["max_pods"], agent["node_name"], shown["apiserver"]["store"]) == (50, "other", "memory")
+    assert Cluster.load(DataDir(tmp_path / "d")).store == "sqlite"
 
 
 def test_show_needs_no_cluster_and_hides_passwords(config, tmp_path):

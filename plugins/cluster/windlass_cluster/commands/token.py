@@ -17,14 +17,12 @@ from windlass_auth.authenticators.bootstrap_tokens import (
     NAMESPACE,
     SECRET_PREFIX,
     SECRET_TYPE,
-    new_token,
     token_data,
 )
-from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.options import Duration
 from windlass_cluster.commands.token_env import env
-from windlass_cluster.joining import control_plane_keys, prepared
-from windlass_cluster.joining.tokens import Token, check_can_invite, invite
+from windlass_cluster.invitations import create_invitation
+from windlass_cluster.joining import prepared
 
 
 @click.group()
@@ -55,16 +53,11 @@ def with_admin_client[T](data_dir: DataDir, work: Callable[[Client], Awaitable[T
 @data_dir_option
 def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, control_plane: bool) -> None:
     """Create a bootstrap token and print the command that joins another machine with it."""
-    cluster = Cluster.load(data_dir)
-    if cluster is None or cluster.joined:
-        raise ConfigError(f"no cluster was started from {data_dir.root}; start one with `windlass up`")
-    key = control_plane_keys.new_key() if control_plane else ""
-    new = Token(new_token(), ttl, description, key)
-    check_can_invite(new, cluster, data_dir)  # also while the cluster is down
-    program, verb, server, *options = with_admin_client(data_dir, lambda client: invite(client, new, cluster, data_dir))
+    created = create_invitation(data_dir, ttl, description, control_plane=control_plane)
+    words = ["windlass", "join", created.server, "--token", created.token, *created.options]
     if control_plane:
-        options += ["--control-plane", "--certificate-key", key]
-    click.echo(" ".join([program, verb, server, "--token", new.value, *options]))
+        words += ["--certificate-key", created.certificate_key]
+    click.echo(" ".join(words))
 
 
 @token.command()

@@ -1,6 +1,8 @@
 """Turn the cluster's encryption on before a machine in another network is changed."""
 
 import json
+import subprocess
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -11,10 +13,11 @@ import click
 from windlass import ConfigError, WindlassError
 from windlass.commands import DataDir
 from windlass_cluster.clear_text import Protection, find_exposure, read_protection
-from windlass_machines.adding.invitation import run_locally
 from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.adding.steps import RUN, Candidate
 
+WINDLASS = (sys.executable, "-P", "-m", "windlass.cli")
+COMMAND_SECONDS = 300
 TRY_WIREGUARD = (
     "PATH=$PATH:/usr/sbin:/sbin; command -v wireguard-go || unshare --net ip link add name trial type wireguard"
 )
@@ -73,6 +76,19 @@ def encrypt_for(candidates: Sequence[Candidate], data_dir: DataDir) -> list[Cand
         return [candidate for candidate in candidates if not candidate.exposure]
     click.echo("The network between the nodes is encrypted; it needs 8473/udp open on the control planes", err=True)
     return list(candidates)
+
+
+def run_locally(data_dir: DataDir, *arguments: str) -> None:
+    """Run a `windlass` command on this machine. Raises WindlassError."""
+    command = [*WINDLASS, *arguments, f"--data-dir={data_dir.root}"]
+    try:
+        done = subprocess.run(  # noqa: S603 - no shell
+            command, capture_output=True, text=True, timeout=COMMAND_SECONDS, check=False
+        )
+    except subprocess.TimeoutExpired:
+        raise WindlassError(f"`windlass {' '.join(arguments)}` did not finish; see `windlass status`") from None
+    if done.returncode:
+        raise WindlassError(done.stderr.strip().removeprefix("windlass: "))
 
 
 def _run_ip(session: Session, *arguments: str) -> list[dict[str, Any]]:

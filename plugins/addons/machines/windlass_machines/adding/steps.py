@@ -14,7 +14,7 @@ from windlass import WindlassError
 from windlass.apis.resources import NODES
 from windlass.client import Client, load_kubeconfig
 from windlass.objects import is_ready
-from windlass_machines.adding.invitation import Invitation
+from windlass_cluster.invitations import Invitation
 from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.embedded.installing import PREFIX
 

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from windlass import ConfigError
 from windlass.plugin.hostfs.packages import install_command
-from windlass_cluster.wheelhouse import OLDEST_GLIBC, Platform
+from windlass_cluster.wheelhouse import Platform
 from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.embedded.installing import BIN_DIR, PREFIX, UNFINISHED
 
@@ -83,7 +83,7 @@ class Facts:
     @property
     def platform(self) -> Platform:
         """The platform whose wheels it needs. Raises ConfigError for an unsupported machine."""
-        return Platform.parse(self.machine, NEEDED_PYTHON, min(self.glibc, OLDEST_GLIBC))
+        return Platform.parse(self.machine, NEEDED_PYTHON, self.glibc)
 
 
 def needs_sudo(session: Session) -> bool:

@@ -41,7 +41,7 @@ def _check_server(_context: click.Context, _option: click.Parameter, text: str) 
 
 
 @machines.command()
-@click.argument("destinations", nargs=-1, required=True, metavar="[USER@]HOST...")
+@click.argument("destinations", nargs=-1, required=True, metavar="[USER@]HOST[:PORT]...")
 @click.option("--control-plane", is_flag=True, help="Add control planes, one at a time, instead of workers.")
 @click.option(
     "--bundle",
@@ -66,7 +66,9 @@ def _check_server(_context: click.Context, _option: click.Parameter, text: str) 
 @click.option("--timeout", type=Seconds(), default="5m", show_default=True, help="How long a Node may stay not Ready.")
 @click.option("-i", "--identity", type=FILE, help="Private key for ssh.")
 @click.option("-F", "--ssh-config", type=FILE, help="Configuration file for ssh.")
-@click.option("-o", "--ssh-option", "ssh_options", multiple=True, help="Option of ssh, such as Port=2222. Repeatable.")
+@click.option(
+    "-o", "--ssh-option", "ssh_options", multiple=True, help="Option of ssh, such as ProxyJump=gate. Repeatable."
+)
 @data_dir_option
 def add(destinations: Sequence[str], data_dir: DataDir, *, control_plane: bool, **options: Any) -> None:
     """Check each machine, install this release of Windlass on it, join it, and wait until its Node is Ready.

@@ -1,5 +1,6 @@
 """Run scripts on another machine with the user's own `ssh` and its configuration."""
 
+import re
 import shlex
 import shutil
 import subprocess
@@ -19,6 +20,9 @@ LOGIN_SECONDS = 600
 IDLE_SECONDS = 900
 """After this, a shared connection closes by itself. That matters only if this process is killed."""
 MAX_ERROR_LINES = 15
+MAX_PORT = 65535
+HOST_AND_PORT = re.compile(r"(?P<user>.*@)?(?:\[(?P<ipv6>[^]]+)\]|(?P<host>[^:@]+))(?::(?P<port>[^:@]*))?")
+"""It matches neither an IPv6 address without brackets nor an `ssh://` URL, which ssh reads itself."""
 FOR_SCRIPTS = ("RequestTTY=no", "RemoteCommand=none", "ClearAllForwardings=yes", "ForwardX11=no")
 """Settings for interactive logins would garble the data that a script reads, or replace the script."""
 
@@ -74,19 +78,37 @@ def check_installed() -> None:
         raise WindlassError(f"the command `ssh` is not on the PATH; {install_hint('openssh-client')}")
 
 
+def split_port(destination: str) -> tuple[str, list[str]]:
+    """Return `[USER@]HOST[:PORT]` as ssh's destination and options. Raises MachineError."""
+    found = HOST_AND_PORT.fullmatch(destination)
+    if found is None or destination.startswith("ssh://"):
+        return destination, []
+    login = f"{found['user'] or ''}{found['ipv6'] or found['host']}"
+    port = found["port"]
+    if port is None:
+        return login, []
+    if not (port.isdecimal() and 0 < int(port) <= MAX_PORT):
+        raise MachineError(
+            f"{port!r} is not a port; name a machine as in root@192.0.2.2:2222 or root@[2001:db8::2]:2222"
+        )
+    return login, ["-p", port]
+
+
 @contextmanager
 def logged_in(destination: str, options: Sequence[str]) -> Iterator[Session]:
     """Log in once, so that the user answers each prompt once. `options` are arguments of ssh. Raises MachineError."""
+    login, port_options = split_port(destination)
+    options = [*port_options, *options]
     # For each setting, ssh takes the first value, and the command line comes before its configuration files.
     ssh = ["ssh", *_as_options(FOR_SCRIPTS), *options]
-    ssh += _as_options(safety_settings(_effective_settings(ssh, destination)))
+    ssh += _as_options(safety_settings(_effective_settings(ssh, login)))
     with tempfile.TemporaryDirectory(prefix="windlass-ssh-", dir="/tmp") as directory:  # a socket's path must be short
         ssh += ["-S", f"{directory}/control"]
         try:
-            _open_shared_connection(ssh, destination, by_hand=shlex.join(["ssh", *options, destination]))
-            yield Session(destination, [*ssh, "-o", "ControlMaster=no", "--", destination])
+            _open_shared_connection(ssh, login, by_hand=shlex.join(["ssh", *options, login]))
+            yield Session(destination, [*ssh, "-o", "ControlMaster=no", "--", login])
         finally:
-            closing = [*ssh, "-O", "exit", "--", destination]
+            closing = [*ssh, "-O", "exit", "--", login]
             subprocess.run(closing, capture_output=True, timeout=LOCAL_SECONDS, check=False)  # noqa: S603 - no shell
 
 

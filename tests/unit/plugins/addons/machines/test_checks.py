@@ -12,8 +12,7 @@ from windlass_cluster.wheelhouse import Platform, running_release
 from windlass_machines.adding import installers
 from windlass_machines.adding.checks import Needs, find_problems, parse_facts
 from windlass_machines.adding.installers import Installers
-from windlass_machines.adding.invitation import parse_join_command
-from windlass_machines.adding.ssh import MachineError, safety_settings
+from windlass_machines.adding.ssh import MachineError, safety_settings, split_port
 from windlass_machines.embedded.contents import Bundle
 
 NEEDS = Needs("0.6.0", "https://192.0.2.1:6443", "", service=True)
@@ -26,7 +25,7 @@ ARM = Platform("aarch64", "3.14")
 
 def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen():
     assert list(find_problems(FACTS, NEEDS)) == []
-    assert FACTS.platform == ARM
+    assert FACTS.platform == Platform("aarch64", "3.14", "2.36")
     assert FACTS.source == "192.0.2.2"
     assert FACTS.pythons["3.14"] == "/usr/bin/python3.14"
 
@@ -80,11 +79,27 @@ def test_host_keys_are_checked_whatever_the_configuration_says(configured, is_ov
     assert ("StrictHostKeyChecking=ask" in settings) == is_overridden
 
 
-def test_the_secrets_of_a_join_command_are_not_among_its_options():
-    line = "windlass join https://a:1 --token x.y --ca-cert-hash sha256:1 --control-plane --certificate-key secret"
-    invitation = parse_join_command(line)
-    assert invitation.options == ["--ca-cert-hash", "sha256:1", "--control-plane"]
-    assert (invitation.token, invitation.certificate_key) == ("x.y", "secret")
+@pytest.mark.parametrize(
+    ("given", "login", "options"),
+    [
+        ("web", "web", []),
+        ("web:2222", "web", ["-p", "2222"]),
+        ("root@192.0.2.2:2222", "root@192.0.2.2", ["-p", "2222"]),
+        ("me@example.org@web:22", "me@example.org@web", ["-p", "22"]),
+        ("root@[2001:db8::2]:2222", "root@2001:db8::2", ["-p", "2222"]),
+        ("[2001:db8::2]", "2001:db8::2", []),
+        ("root@2001:db8::2", "root@2001:db8::2", []),
+        ("ssh://root@web:2222", "ssh://root@web:2222", []),
+    ],
+)
+def test_a_destination_may_have_a_port(given, login, options):
+    assert split_port(given) == (login, options)
+
+
+@pytest.mark.parametrize("given", ["web:", "web:ssh", "web:0", "root@web:65536", "web:/srv"])
+def test_a_bad_port_is_rejected_with_an_example(given):
+    with pytest.raises(MachineError, match="is not a port; name a machine as in"):
+        split_port(given)
 
 
 @pytest.mark.parametrize(
@@ -116,6 +131,12 @@ class TestInstallers:
         bundle_of(tmp_path / "windlass.bundle", running_release())
         path = Installers(None, tmp_path).provide(ARM)
         assert list(map(str, Bundle.read(path).manifest.targets)) == ["Python 3.14 on aarch64"]
+
+    def test_a_bundle_for_a_newer_glibc_serves_a_machine_that_has_it(self, tmp_path):
+        platform = Platform("aarch64", "3.14", "2.36")
+        wheel = placeholder_wheel(tmp_path, "1")
+        path = write_bundle(tmp_path / "site.bundle", wheel, running_release(), platforms=[platform])
+        assert Bundle.read(Installers(path, tmp_path).provide(FACTS.platform)).manifest.glibc == "2.36"
 
     def test_a_kept_bundle_of_another_release_is_not_installed(self, tmp_path):
         bundle_of(tmp_path / "windlass.bundle", "0.1.0")

@@ -7,7 +7,7 @@ from functools import partial
 
 import click
 
-from windlass import ApiError, ForbiddenError, Obj, WindlassError
+from windlass import ApiError, Obj, WindlassError
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import NODES, PERSISTENTVOLUMES, PODS
 from windlass.cli.terminal import escaped
@@ -26,7 +26,7 @@ from windlass_cli.evictions import (
     unsent_error,
 )
 from windlass_cli.toolkit.options import Timeout
-from windlass_cli.unsent_writes import unsent_on
+from windlass_cli.unsent_writes import require_claims, unsent_on
 from windlass_kinds.objects.volumes import claim_ref, claims_of, fits_node, node_terms
 
 
@@ -55,11 +55,12 @@ def drain(  # noqa: PLR0913 - one per option
     """Cordon a node and evict its pods, for maintenance.
 
     Evictions wait for PodDisruptionBudgets, and for the upload of files to remote volumes. The drain fails if the node
-    then still has files that their server lacks. The node stays cordoned until `windlass uncordon`, also after an
-    error.
+    then still has files that their server lacks, so it needs the right to list all claims. The node stays cordoned
+    until `windlass uncordon`, also after an error.
     """
     given = {DAEMON: ignore_daemonsets, LOCAL_DATA: delete_emptydir_data, UNMANAGED: force}
     nodes = select_nodes(scope, names, selector)
+    scope.run_light(require_claims)
     # All nodes first, so that no pod moves to one that is drained next.
     for node in nodes:
         set_cordon(scope, node, cordoned=True, dry_run=dry_run)
@@ -129,11 +130,7 @@ def _warn_of_local_volumes(scope: Scope, node: str, pods: Sequence[Obj]) -> None
 
 def _check_unsent_writes(scope: Scope, node: str, *, dry_run: bool) -> None:
     """Raise WindlassError if only this node has files of a claim. A dry run warns, since evictions may upload them."""
-    try:
-        lines = scope.run_light(partial(unsent_on, node))
-    except ForbiddenError as error:  # a drain needs no right to read claims
-        click.echo(f"warning: cannot check whether {node} has files that it has not uploaded: {error}", err=True)
-        return
+    lines = scope.run_light(partial(unsent_on, node))
     if lines and dry_run:
         click.echo("\n".join([f"warning: only node/{node} has these files:", *lines]), err=True)
     elif lines:

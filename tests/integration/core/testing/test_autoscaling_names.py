@@ -143,6 +143,8 @@ def test_a_drain_evicts_nothing_beside_a_pod_without_a_controller(cluster):
     with pytest.raises(WindlassError, match="default/bare: no controller"):
         drain(cluster, "bare")
     assert len(pods_on(cluster, "bare")) == 2
+    drain(cluster, "bare", expendable=[cluster.get("pods", "bare")["metadata"]["uid"]])
+    assert pods_on(cluster, "bare") == []
 
 
 def test_a_drain_fails_while_the_node_has_unsent_files(cluster):

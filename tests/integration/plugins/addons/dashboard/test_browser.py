@@ -293,6 +293,21 @@ def test_drain_waits_for_disruption_budgets(page, cluster, namespace):
     expect(status(page)).to_have_text("Ready")
 
 
+def test_drain_needs_the_right_to_list_claims(page, cluster):
+    cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "unchecked"}})
+    claims = re.compile(r"/api/v1/persistentvolumeclaims")
+    page.route(claims, lambda route: route.fulfill(status=403, json={"code": 403, "message": "no claims for you"}))
+    visit(page, "r/nodes/unchecked")
+    button(page, "Drain").click()
+    dialog = page.get_by_role("dialog")
+    button(dialog, "Drain").click()
+    expect(dialog).to_contain_text("cannot be checked: no claims for you")
+    assert not cluster.get("nodes", "unchecked")["spec"].get("unschedulable")
+    confirm(page, "Cancel")
+    page.unroute(claims)
+    cluster.delete("nodes", "unchecked")
+
+
 def test_drain_is_disabled_until_the_pods_are_known(page, cluster):
     cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "slow"}, "spec": {"unschedulable": True}})
     held, pods = [], re.compile(r"/pods\?.*nodeName%3Dslow")

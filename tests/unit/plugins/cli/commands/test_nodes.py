@@ -3,6 +3,8 @@
 import pytest
 
 from tests.support.waiting import wait_until
+from windlass import ForbiddenError
+from windlass.client import Client
 
 pytestmark = pytest.mark.windlass(nodes=1)
 
@@ -59,3 +61,20 @@ def test_drain_respects_a_disruption_budget(user):
     user.ok("delete pdb web")
     user.ok("drain node1")
     assert pods(user) == []
+
+
+def test_drain_changes_nothing_without_the_right_to_list_claims(user, monkeypatch):
+    user.run_pod("bare")
+    list_objects = Client.list
+
+    async def deny_claims(client, resource, *arguments, **options):
+        if resource.plural == "persistentvolumeclaims":
+            raise ForbiddenError("denied")
+        return await list_objects(client, resource, *arguments, **options)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Client, "list", deny_claims)
+        done = user("drain node1 --force")
+    assert (done.code, done.out, pods(user)) == (1, "", ["bare"])
+    assert "grant `list` on persistentvolumeclaims" in done.err
+    assert not user.get("nodes", "node1")["spec"].get("unschedulable")

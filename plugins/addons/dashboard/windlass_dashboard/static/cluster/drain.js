@@ -30,6 +30,7 @@ export function evictionPlan(pods) {
  * Evict the pods that the user has confirmed. One that a disruption budget protects is retried until the signal aborts.
  */
 export async function drain(name, pods, signal, report) {
+  await listClaims("?limit=1"); // without that right, stop before anything is changed
   await setUnschedulable(name, true);
   let remaining = pods;
   while (remaining.length > 0) {
@@ -47,12 +48,16 @@ export async function drain(name, pods, signal, report) {
   await checkUnsentWrites(name);
 }
 
+function listClaims(query = "") {
+  return request(`/api/v1/persistentvolumeclaims${query}`).catch((error) => {
+    if (error.code !== 403) throw error;
+    throw new Error(`The node is not drained, because its files that are not uploaded cannot be checked: ${error.message}`);
+  });
+}
+
 /** Throw if a claim reports files that only this node has. Its pods are evicted, but it must not be switched off. */
 async function checkUnsentWrites(name) {
-  const { items } = await request("/api/v1/persistentvolumeclaims").catch((error) => {
-    if (error.code !== 403) throw error;
-    return { items: [] }; // a drain needs no right to read claims
-  });
+  const { items } = await listClaims();
   const reports = items.flatMap((claim) => {
     const unsent = condition(claim, `unsent.windlass.dev/${name}`);
     if (unsent?.status !== "True") return [];

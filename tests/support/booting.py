@@ -50,7 +50,7 @@ class BootingMachine:
             path.write_text(entry["content"])
             path.chmod(int(entry["permissions"], 8))
         prelude = PRELUDE.format(python=sys.executable, runtime=self.runtime, unit=self.unit)
-        self.start("sh", "-ec", "\n".join([prelude, *config["runcmd"]]))
+        self.start("sh", "-c", "\n".join([prelude, *config["runcmd"]]))
 
     def boot(self):
         self.start(*shlex.split(re.search("^ExecStart=(.*)", self.unit.read_text(), re.MULTILINE)[1]))

@@ -2,6 +2,7 @@
 
 import subprocess
 
+import pytest
 import yaml
 
 from windlass_cluster.join_tokens import JoinToken
@@ -22,12 +23,19 @@ def test_the_script_joins_with_a_token_file_and_removes_it(tmp_path, monkeypatch
     assert not file.exists()
 
 
-def test_the_user_data_has_the_token_and_the_scripts_commands():
+@pytest.mark.parametrize(("status", "verbs"), [(0, ["join", "service"]), (3, ["join"])])
+def test_cloud_init_stops_after_a_failed_join_and_removes_the_token(tmp_path, monkeypatch, status, verbs):
+    file = tmp_path / "token"
+    monkeypatch.setattr(first_boot, "TOKEN_FILE", str(file))
     machine = first_boot.new_machine("m", SPEC, TOKEN)
     config = yaml.safe_load(machine.user_data)
     assert machine.user_data.startswith("#cloud-config\n")
-    assert config["write_files"] == [{"path": first_boot.TOKEN_FILE, "permissions": "0600", "content": TOKEN.value}]
-    assert config["runcmd"] == machine.script.splitlines()[3:]
+    assert config["write_files"] == [{"path": str(file), "permissions": "0600", "content": TOKEN.value}]
+    file.write_text(TOKEN.value)
+    program = f'windlass() {{ echo "$1"; [ "$1" != join ] || return {status}; }}'
+    done = subprocess.run(["sh", "-c", "\n".join([program, *config["runcmd"]])], capture_output=True, check=False)
+    assert (done.returncode, done.stdout.decode().split()) == (status, verbs)
+    assert not file.exists()
 
 
 def test_a_logged_machine_shows_no_token():

@@ -26,13 +26,23 @@ CLUSTER_TAG = f"{TAG_PREFIX}cluster"
 POOL_TAG = f"{TAG_PREFIX}pool"
 MACHINE_TAG = f"{TAG_PREFIX}machine"
 MAX_USER_DATA_BYTES = 16 * 1024
-METADATA_OPTIONS = {"HttpEndpoint": "enabled", "HttpTokens": "required", "HttpPutResponseHopLimit": 1}
-"""The user data has the join token. A pod with a network of its own is one hop too far away to read it."""
+METADATA_OPTIONS = {
+    "HttpEndpoint": "enabled",
+    # The user data has the join token. A pod with a network of its own is one hop too far away to read it.
+    "HttpTokens": "required",
+    "HttpPutResponseHopLimit": 1,
+    # An account may enable this by default, and EC2 then rejects a tag key with a slash.
+    "InstanceMetadataTags": "disabled",
+}
 SPOT_OPTIONS = {
     "MarketType": "spot",
     # A persistent request would launch a replacement that no pool knows.
     "SpotOptions": {"SpotInstanceType": "one-time", "InstanceInterruptionBehavior": "terminate"},
 }
+NO_SPOT_ROLE = (
+    "the account lacks the role for Spot Instances. Allow the credentials iam:CreateServiceLinkedRole, or run "
+    "`aws iam create-service-linked-role --aws-service-name spot.amazonaws.com` once"
+)
 OPTIONAL_PARAMETERS = {"subnet_id": "SubnetId", "security_group_ids": "SecurityGroupIds", "key_name": "KeyName"}
 PAGE_SIZE = 1000
 PAGING_SECONDS = 90
@@ -92,9 +102,12 @@ class Ec2Provider:
         try:
             response = self.client.run_instances(**request)
         except self.client.exceptions.ClientError as error:
+            code = error.response.get("Error", {}).get("Code")
             # An earlier call has launched the instance, with another join token.
-            if error.response.get("Error", {}).get("Code") == "IdempotentParameterMismatch":
+            if code == "IdempotentParameterMismatch":
                 return
+            if code == "AuthFailure.ServiceLinkedRoleCreationNotPermitted":
+                raise Ec2Error(NO_SPOT_ROLE) from error
             raise
         instance = _Instance(response["Instances"][0]["InstanceId"], machine.name)
         with self._lock:

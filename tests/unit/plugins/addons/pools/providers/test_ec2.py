@@ -164,6 +164,18 @@ def test_pods_cannot_read_the_metadata(provider, machine, instance):
     assert (options["HttpTokens"], options["HttpPutResponseHopLimit"]) == ("required", 1)
 
 
+def test_tags_stay_out_of_the_metadata_which_allows_no_slash_in_their_keys(provider, machine):
+    requests = launch_requests(provider)
+    provider.create(machine)
+    assert requests[0]["MetadataOptions"]["InstanceMetadataTags"] == "disabled"
+
+
+def test_a_missing_role_for_spot_instances_is_reported_with_its_fix(provider, machine):
+    respond(provider, "RunInstances", error_response("AuthFailure.ServiceLinkedRoleCreationNotPermitted"))
+    with pytest.raises(Ec2Error, match="iam:CreateServiceLinkedRole"):
+        provider.create(machine)
+
+
 def test_the_settings_reach_the_instance(vendor, context, machine, instance):
     subnet = vendor.describe_subnets()["Subnets"][-1]["SubnetId"]
     group = vendor.create_security_group(GroupName=machine.name, Description="test")["GroupId"]

@@ -91,12 +91,19 @@ class Scaling:
         pool = self.pool
         if pool.spec.get("paused"):
             return Wait(is_expected=False, reason="PoolPaused", message=f"waits for pool {pool.name}, which is paused")
-        if pool.is_backing_off:
+        # A machine that has failed or is being deleted counts against the maximum until the provider's list lacks it.
+        useful = len(pool.starting()) + len(pool.in_phase(Phase.RUNNING))
+        awaits_removal = useful < min(len(pool.machines), pool.maximum)
+        has_failed = pool.record.status.get("failures") or pool.record.status.get("error")
+        if pool.is_backing_off or (awaits_removal and has_failed):
             message = f"waits for pool {pool.name}, which cannot start a machine"
             return Wait(is_expected=False, reason="PoolFailing", message=message)
         if not pool.room and len(pool.machines) < pool.maximum:
             message = f"waits for pool {pool.name} to list its machines"
             return Wait(pool.is_unlisted, "MachineStarting" if pool.is_unlisted else "PoolFailing", message)
+        if awaits_removal:
+            message = f"waits for pool {pool.name} to delete a machine, and then to start another"
+            return Wait(is_expected=True, reason="MachineStarting", message=message)
         message = f"needs more machines than pool {pool.name} may have; its maximum is {pool.maximum}"
         return Wait(is_expected=False, reason="PoolFull", message=message)
 

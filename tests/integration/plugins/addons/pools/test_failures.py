@@ -52,6 +52,23 @@ def test_failures_back_off_also_under_a_new_leader_until_the_pool_changes(pooled
     assert len(pooled.cloud.machines) == 3
 
 
+def test_a_failed_machine_is_not_blamed_on_the_maximum(pooled):
+    pooled.cloud.errors["create"] = RuntimeError("no credit")
+    cluster = pooled.start(pool_manifest(maximum=1, provider={"listDelaySeconds": 60}), requesting("web"))
+    cluster.advance(30)  # the pause is over, and the machine still counts
+    assert (pooled.phases(), pooled.wait_of("web")) == (["Deleting"], "PoolFailing")
+
+
+def test_a_machine_that_cannot_be_deleted_is_not_blamed_on_the_maximum(pooled):
+    cluster = pooled.start(pool_manifest(maximum=1), requesting("first"))
+    pooled.boot()
+    pooled.cloud.errors["delete"] = RuntimeError("locked")
+    cluster.delete("pods", "first")
+    cluster.advance(50)
+    pooled.apply(requesting("web"))
+    assert (pooled.phases(), pooled.wait_of("web")) == (["Deleting"], "PoolFailing")
+
+
 def test_a_failure_is_no_problem_once_no_work_waits(pooled):
     pooled.cloud.errors["create"] = RuntimeError("quota exceeded")
     cluster = pooled.start(pool_manifest(), requesting("web"))

@@ -40,7 +40,8 @@ async def empty_machine(name: str, context: ControllerContext, caches: Caches) -
         return Drained(contents.remains())
     if not is_cordoned(contents.node):
         return Drained(UNCORDONED)
-    await drain_node(client, name, timeout_seconds=DRAIN_SECONDS, clock=context.clock)
+    checked = {pod["metadata"]["uid"] for pod in contents.pods}
+    await drain_node(client, name, expendable=checked, timeout_seconds=DRAIN_SECONDS, clock=context.clock)
     # The volumes go first, while their node can delete them. Otherwise their objects would stay for ever.
     for claim in contents.fetched_claims():
         metadata = claim["metadata"]

@@ -14,6 +14,7 @@ from windlass.objects import (
     key_of,
     labels_of,
 )
+from windlass_kinds.objects.kept_files import KEPT_FILES_FEATURE, discarded_on, group_of, layers_on
 from windlass_kinds.objects.volumes import awaited_uploads, claim_ref, claims_of, fits_node, node_terms, unsent_writes
 from windlass_kinds.objects.workloads import covers
 from windlass_pools.names import KEEP_ANNOTATION
@@ -22,6 +23,9 @@ from windlass_pools.nodes import CORDON, HOSTNAME, is_cordoned, is_tolerated
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 MIRROR = "kubernetes.io/config.mirror"
 SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+SAFE_VOLUMES = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+SCALE_DOWN_DISABLED = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+SYSTEM_NAMESPACE = "kube-system"
 RUN = "windlass.dev/run"
 RUN_FETCHED = "windlass.dev/run-fetched"
 RUN_KEEP = "windlass.dev/run-keep"
@@ -44,6 +48,16 @@ def local_volumes(name: str, node: ObjView | None, volumes: Iterable[Obj]) -> It
         is_reachable = node_terms(volume) is not None and fits_node(volume, itself)
         if is_used and is_reachable and (is_on_disk or not fits_node(volume, twin)):
             yield volume
+
+
+def _disk_volumes(pod: ObjView) -> Iterator[str]:
+    """Yield the names of a pod's own volumes on the machine's disk, unless the pod declares them safe to lose."""
+    safe = {name.strip() for name in annotations_of(pod).get(SAFE_VOLUMES, "").split(",")}
+    for volume in pod["spec"].get("volumes") or ():
+        is_in_memory = (volume.get("emptyDir") or {}).get("medium") == "Memory"
+        is_local = "emptyDir" in volume or "hostPath" in volume
+        if is_local and not is_in_memory and volume["name"] not in safe:
+            yield volume["name"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,14 +100,18 @@ class Contents:
         return [claim for claim in map(self._fetched_claim, local_volumes(self.name, self.node, self.volumes)) if claim]
 
     def _holds(self) -> Iterator[str]:
-        if self.node and annotations_of(self.node).get(KEEP_ANNOTATION) == "true":
-            yield f"its Node has the annotation {KEEP_ANNOTATION}"
+        for annotation in (KEEP_ANNOTATION, SCALE_DOWN_DISABLED):
+            if self.node and annotations_of(self.node).get(annotation) == "true":
+                yield f"its Node has the annotation {annotation}"
         if self.node and CONTROL_PLANE in labels_of(self.node):
             yield "it is a control plane"
         for pod in self.pods:
             reason = self._pod_hold(pod)
             if reason:
                 yield f"pod {key_of(pod)} {reason}"
+        yield from self._data_holds()
+
+    def _data_holds(self) -> Iterator[str]:
         for claim in self.claims:
             if self.name in unsent_writes(claim):
                 yield f"it has files of claim {key_of(claim)} that are not uploaded yet"
@@ -102,6 +120,20 @@ class Contents:
                 reference = claim_ref(volume)
                 owner = f" of claim {reference.get('namespace')}/{reference.get('name')}" if reference else ""
                 yield f"it has the volume {volume['metadata']['name']}{owner}"
+        for namespace in self._namespaces_with_kept_files():
+            yield f"it has files that a Compose service in namespace {namespace} keeps outside its volumes"
+
+    def _namespaces_with_kept_files(self) -> Iterator[str]:
+        """Include stopped services. The files of a global service belong to the machine, as its pod does."""
+        if self.node is None:
+            return
+        of_daemons = {group_of(pod) for pod in self.pods if is_daemon(pod)}
+        for layer in layers_on(self.node):
+            if layer.group not in of_daemons and layer.key not in discarded_on(self.node, layer.namespace):
+                yield layer.namespace
+        if KEPT_FILES_FEATURE in ((self.node.get("status") or {}).get("declaredFeatures") or ()):
+            # The node may not have reported a new container's layer yet.
+            yield from (pod["metadata"]["namespace"] for pod in self.workload() if group_of(pod))
 
     def _pod_hold(self, pod: ObjView) -> str:
         if awaited_uploads(pod):
@@ -114,14 +146,11 @@ class Contents:
         return next(self._reasons_to_stay(pod), "")
 
     def _reasons_to_stay(self, pod: ObjView) -> Iterator[str]:
-        if get_controller_of(pod) is None:
-            yield "has no controller that would replace it"
-        if pod["spec"].get("restartPolicy", "Always") != "Always":
-            yield "has not finished"
-        if any("emptyDir" in volume or "hostPath" in volume for volume in pod["spec"].get("volumes") or ()):
-            yield "has files in an emptyDir or hostPath volume"
-        if annotations_of(pod).get(SAFE_TO_EVICT) == "false":
+        declared = annotations_of(pod).get(SAFE_TO_EVICT)
+        if declared == "false":
             yield f"has the annotation {SAFE_TO_EVICT}: false"
+        if declared != "true" or RUN in labels_of(pod):  # a policy may annotate every pod, but a run would start afresh
+            yield from self._losses_by_eviction(pod)
         if not is_ready(self.node):
             yield "cannot be stopped, because the Node is not ready"
         if is_tolerated({"key": CORDON, "effect": "NoSchedule"}, pod):
@@ -129,6 +158,17 @@ class Contents:
         for budget in self.budgets:
             if covers(budget, pod) and not (budget.get("status") or {}).get("disruptionsAllowed"):
                 yield f"is protected by the disruption budget {budget['metadata']['name']}"
+
+    def _losses_by_eviction(self, pod: ObjView) -> Iterator[str]:
+        """Apply cluster-autoscaler's rules. Unlike it, let a pod that runs to completion finish."""
+        if get_controller_of(pod) is None:
+            yield "has no controller that would replace it"
+        if pod["spec"].get("restartPolicy", "Always") != "Always":
+            yield "has not finished"
+        for name in _disk_volumes(pod):
+            yield f"has files in its emptyDir or hostPath volume {name}"
+        if pod["metadata"]["namespace"] == SYSTEM_NAMESPACE and not any(covers(one, pod) for one in self.budgets):
+            yield "is a system pod without a disruption budget"
 
     def _fetched_claim(self, volume: ObjView) -> Obj | None:
         uid = claim_ref(volume).get("uid")

@@ -55,6 +55,19 @@ def test_a_machine_is_drained_once_its_pods_fit_elsewhere(served):
     assert [pod["spec"]["nodeName"] for pod in cluster.list("pods")] == ["node1"]
 
 
+def test_a_pod_with_expendable_files_is_moved(pooled):
+    cluster = pooled.start(pool_manifest(), nodes=1)
+    cluster.patch("nodes", "node1", {"spec": {"unschedulable": True}})
+    web = workload("Deployment", "web", pod={"volumes": [{"name": "cache", "emptyDir": {}}]})
+    web["spec"]["template"]["metadata"]["annotations"] = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}
+    pooled.apply(web)
+    pooled.boot()
+    uncordon(cluster)
+    cluster.advance(GONE_SECONDS + 15)
+    assert pooled.cloud.machines == {}
+    assert [pod["spec"]["nodeName"] for pod in cluster.list("pods")] == ["node1"]
+
+
 def test_a_purge_would_name_a_machine_until_it_is_deleted(request, tmp_path, monkeypatch):
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
     served = request.getfixturevalue("served")

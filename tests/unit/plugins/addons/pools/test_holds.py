@@ -4,11 +4,26 @@ import pytest
 
 from tests.support.machine_pools import local_volume
 from tests.support.pods import build_pod, ready_condition
+from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
+from windlass_kinds.objects.kept_files import (
+    DISCARDED_PREFIX,
+    KEPT_FILES,
+    KEPT_FILES_FEATURE,
+    ReportedLayer,
+    encode_layers,
+)
 from windlass_kinds.objects.volumes import UNSENT_PREFIX
 from windlass_pools.holds import Contents
 
 CLAIM_VOLUME = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 FETCHED = {"windlass.dev/run-fetched": "{}"}
+SAFE = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}
+SAFE_VOLUMES = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+SCRATCH = {"name": "scratch", "emptyDir": {}}
+LOGS = {"name": "logs", "hostPath": {"path": "/var/log"}}
+LAYER = ReportedLayer("web-1", "default/r1", "id", "uid", "2030-01-01T00:00:00Z")
+KEPT = {KEPT_FILES: encode_layers([LAYER])}
+COMPOSE = {"labels": {COMPOSE_PROJECT_LABEL: "shop"}, "annotations": {"compose.windlass.dev/revision": "r1", **SAFE}}
 
 
 def node(*, is_ready=True, labels=None, annotations=None):
@@ -16,11 +31,11 @@ def node(*, is_ready=True, labels=None, annotations=None):
     return {"metadata": metadata, "status": {"conditions": [ready_condition(is_ready)]}}
 
 
-def pod(owner="ReplicaSet", *, phase="Running", is_deleted=False, **fields):
+def pod(owner="ReplicaSet", *, phase="Running", is_deleted=False, namespace="default", **fields):
     metadata = {"ownerReferences": [{"kind": owner, "controller": True}] if owner else []}
     if is_deleted:
         metadata["deletionTimestamp"] = "2030-01-01T00:00:00Z"
-    return build_pod("p", namespace="default", metadata=metadata, spec={}, status={"phase": phase}, **fields)
+    return build_pod("p", namespace=namespace, metadata=metadata, spec={}, status={"phase": phase}, **fields)
 
 
 def claim(**status):
@@ -34,9 +49,9 @@ def tied_to(key, value, source="csi"):
     return {"metadata": {"name": "v"}, "spec": spec, "status": {"phase": "Released"}}
 
 
-def budget(allowed, app="web"):
+def budget(allowed, app="web", namespace="default"):
     spec = {"selector": {"matchLabels": {"app": app}}}
-    return {"metadata": {"name": "b", "namespace": "default"}, "spec": spec, "status": {"disruptionsAllowed": allowed}}
+    return {"metadata": {"name": "b", "namespace": namespace}, "spec": spec, "status": {"disruptionsAllowed": allowed}}
 
 
 def contents(job=None, **given):
@@ -55,8 +70,19 @@ def unsent_on(name):
         ({"node": node(labels={"node-role.kubernetes.io/control-plane": ""})}, "control plane"),
         ({"pods": [pod(owner="")]}, "no controller"),
         ({"pods": [pod("Job", restartPolicy="Never")]}, "has not finished"),
-        ({"pods": [pod(volumes=[{"emptyDir": {}}])]}, "emptyDir"),
-        ({"pods": [pod(volumes=[{"hostPath": {}}])]}, "hostPath"),
+        ({"pods": [pod(volumes=[SCRATCH])]}, "emptyDir or hostPath volume scratch"),
+        ({"pods": [pod(volumes=[LOGS])]}, "hostPath volume logs"),
+        ({"pods": [pod(volumes=[SCRATCH, LOGS], annotations={SAFE_VOLUMES: "scratch"})]}, "volume logs"),
+        ({"pods": [pod(namespace="kube-system")], "budgets": [budget(1)]}, "system pod"),
+        ({"node": node(annotations={"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"})}, "annotation"),
+        ({"pods": [pod(labels={"app": "web"}, annotations=SAFE)], "budgets": [budget(0)]}, "disruption budget"),
+        (
+            {"pods": [pod("Job", restartPolicy="Never", labels={"windlass.dev/run": "train"}, annotations=SAFE)]},
+            "has not finished",
+        ),
+        ({"pods": [pod(volumes=[CLAIM_VOLUME], annotations=SAFE)], "volumes": [local_volume("m")]}, "volume data"),
+        ({"node": node(annotations=KEPT)}, "Compose service in namespace default"),
+        ({"node": node(annotations=KEPT), "pods": [pod(**COMPOSE)]}, "Compose service"),
         ({"pods": [pod(annotations={"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"})]}, "safe-to-evict"),
         ({"pods": [pod(labels={"app": "web"})], "budgets": [budget(0)]}, "disruption budget"),
         ({"pods": [pod(is_deleted=True)]}, "terminating"),
@@ -79,6 +105,8 @@ def test_this_keeps_a_machine(given, reason):
         {"pods": [pod("DaemonSet", volumes=[{"hostPath": {}}])]},
         {"pods": [pod(owner="", phase="Succeeded")]},
         {"pods": [pod(is_deleted=True)], "node": node(is_ready=False)},
+        {"node": node(annotations=KEPT | {f"{DISCARDED_PREFIX}default": LAYER.key})},
+        {"node": node(annotations=KEPT), "pods": [pod("DaemonSet", **COMPOSE)]},
         {"claims": [unsent_on("other")]},
         {"volumes": [local_volume("other")]},
         {"volumes": [tied_to("zone", "a")]},
@@ -92,6 +120,30 @@ def test_this_can_be_deleted_with_a_machine(given):
 def test_a_pod_that_can_move_allows_a_drain_but_no_deletion():
     found = contents(pods=[pod(labels={"app": "web"})], budgets=[budget(1), budget(0, "other")])
     assert (found.hold(), found.remains()) == ("", "pod default/p is still on it")
+
+
+@pytest.mark.parametrize(
+    "movable",
+    [
+        pod(volumes=[{"name": "shm", "emptyDir": {"medium": "Memory"}}]),
+        pod(volumes=[SCRATCH, LOGS], annotations={SAFE_VOLUMES: "scratch, logs"}),
+        pod(volumes=[SCRATCH, LOGS], annotations=SAFE),
+        pod(owner="", annotations=SAFE),
+        pod("Job", restartPolicy="Never", annotations=SAFE),
+        pod(namespace="kube-system", annotations=SAFE),
+        pod(namespace="kube-system", labels={"app": "web"}),
+    ],
+)
+def test_a_pod_that_cluster_autoscaler_would_evict_keeps_no_machine(movable):
+    assert contents(pods=[movable], budgets=[budget(1, namespace="kube-system")]).hold() == ""
+
+
+@pytest.mark.parametrize(("features", "is_kept"), [([KEPT_FILES_FEATURE], True), ([], False)])
+def test_files_of_compose_keep_a_machine_before_its_node_reports_them(features, is_kept):
+    keeper = node()
+    keeper["status"]["declaredFeatures"] = features
+    assert bool(contents(node=keeper, pods=[pod(**COMPOSE)]).hold()) == is_kept
+    assert contents(node=keeper, pods=[pod()]).hold() == ""
 
 
 def test_a_finished_pod_that_waits_for_its_uploads_keeps_a_machine(monkeypatch):

@@ -3,7 +3,7 @@
 import re
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from windlass import ConfigError
@@ -13,7 +13,9 @@ from windlass_machines.adding.ssh import MachineError, Session
 from windlass_machines.embedded.installing import BIN_DIR, PREFIX, UNFINISHED
 
 NEEDED_PYTHON = "3.14"
-"""The only version that Windlass supports and that all of its libraries have wheels for."""
+"""The version for which all libraries of Windlass have wheels on every supported distribution."""
+LATER_PYTHON_GLIBC = "2.39"
+"""What orjson's wheels for later versions of Python need."""
 PYTHONS = f"/usr/bin/python3 /usr/bin/python3.1[1-9] /usr/local/bin/python3.1[1-9] python3 python{NEEDED_PYTHON}"
 """Those on the PATH come last, because they may be in a home directory, where other users cannot run them."""
 INSTALL_PYTHON = f"UV_PYTHON_BIN_DIR=/usr/local/bin uv python install --install-dir /opt/python {NEEDED_PYTHON}"
@@ -81,9 +83,13 @@ class Facts:
     clock_difference_seconds: float
 
     @property
-    def platform(self) -> Platform:
-        """The platform whose wheels it needs. Raises ConfigError for an unsupported machine."""
-        return Platform.parse(self.machine, NEEDED_PYTHON, self.glibc)
+    def platforms(self) -> list[Platform]:
+        """The platforms whose wheels it can use, the best first. Raises ConfigError for an unsupported machine."""
+        preferred = Platform.parse(self.machine, NEEDED_PYTHON, self.glibc)
+        versions = [NEEDED_PYTHON] if NEEDED_PYTHON in self.pythons else []
+        if _minor(self.glibc) >= _minor(LATER_PYTHON_GLIBC):
+            versions += sorted(_later_pythons(self))
+        return [replace(preferred, python=version) for version in versions]
 
 
 def needs_sudo(session: Session) -> bool:
@@ -166,11 +172,11 @@ def _installation_problems(facts: Facts) -> Iterator[str]:
         yield "it lacks glibc, which the libraries of Windlass need; use a supported distribution"
         return
     try:
-        platform = facts.platform
+        platforms = facts.platforms
     except ConfigError as error:
         yield str(error)
         return
-    if platform.python not in facts.pythons:
+    if not platforms:
         yield _python_problem(facts)
     if facts.free_mib is not None and facts.free_mib < NEEDED_MIB:
         yield f"{PREFIX.parent} has {facts.free_mib} MiB free; Windlass needs {NEEDED_MIB}"
@@ -180,9 +186,13 @@ def _python_problem(facts: Facts) -> str:
     problem = f"it lacks Python {NEEDED_PYTHON}"
     if facts.pythons:
         problem += f", and has only {' and '.join(facts.pythons)}"
-    if any(_minor(version) > _minor(NEEDED_PYTHON) for version in facts.pythons):
-        problem += " (the library orjson has no wheels for a later version)"
+    if _later_pythons(facts):
+        problem += f" (a later version needs glibc {LATER_PYTHON_GLIBC} for the library orjson, not {facts.glibc})"
     return f"{problem}; install its distribution's python{NEEDED_PYTHON}, or run `{INSTALL_PYTHON}` there"
+
+
+def _later_pythons(facts: Facts) -> list[str]:
+    return [version for version in facts.pythons if _minor(version) > _minor(NEEDED_PYTHON)]
 
 
 def _minor(version: str) -> int:

@@ -117,8 +117,9 @@ def _check(session: Session, needs: Needs, network: NetworkCheck, installers: In
     exposure = network.exposure(session, facts.source, sudo=sudo) if facts.source else ""
     if facts.windlass:
         return Candidate(session, sudo, facts.windlass, exposure=exposure)
-    installer = installers.provide(facts.platform)
-    return Candidate(session, sudo, installer=installer, python=facts.pythons[facts.platform.python], exposure=exposure)
+    platform = installers.choose(facts.platforms)
+    installer = installers.provide(platform)
+    return Candidate(session, sudo, installer=installer, python=facts.pythons[platform.python], exposure=exposure)
 
 
 def _add_all(adder: Adder, candidates: Sequence[Candidate], concurrency: int) -> Iterator[str]:

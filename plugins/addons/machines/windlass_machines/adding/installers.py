@@ -1,6 +1,7 @@
 """Provide, for each kind of machine, a bundle that installs the release of this machine."""
 
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
@@ -25,6 +26,10 @@ class Installers:
         self._is_given = given is not None
         self._bundle = _read_given(given) if given else _read_kept()
         self._written: dict[Platform, Path] = {}
+
+    def choose(self, platforms: Sequence[Platform]) -> Platform:
+        """Return the first of a machine's platforms that the bundle has, or else the first."""
+        return next(filter(self._target_for, platforms), platforms[0])
 
     def provide(self, platform: Platform) -> Path:
         """Return the installer for a machine's platform. Raises MachineError."""

@@ -25,7 +25,7 @@ ARM = Platform("aarch64", "3.14")
 
 def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen():
     assert list(find_problems(FACTS, NEEDS)) == []
-    assert FACTS.platform == Platform("aarch64", "3.14", "2.36")
+    assert FACTS.platforms == [Platform("aarch64", "3.14", "2.36")]
     assert FACTS.source == "192.0.2.2"
     assert FACTS.pythons["3.14"] == "/usr/bin/python3.14"
 
@@ -38,7 +38,7 @@ def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen
         ({"glibc": ""}, "it lacks glibc"),
         ({"pythons": {}}, "it lacks Python 3.14; install its distribution's python3.14, or run `UV_"),
         ({"pythons": {"3.11": "/usr/bin/python3"}}, "it lacks Python 3.14, and has only 3.11; install"),
-        ({"pythons": {"3.15": "/usr/bin/python3"}}, "has only 3.15 (the library orjson has no wheels for a later"),
+        ({"pythons": {"3.15": "/usr/bin/python3"}}, "has only 3.15 (a later version needs glibc 2.39 for the library"),
         ({"has": {"systemd", "dnf"}}, "it lacks ip and nft; run `dnf install iproute nftables` there"),
         ({"has": {"systemd", "ip"}}, "install the equivalent of Debian's nftables"),
         ({"has": {"ip", "nft"}}, "pass --no-service"),
@@ -51,6 +51,12 @@ def test_a_suitable_machine_has_no_problem_and_its_first_usable_python_is_chosen
 def test_each_lack_is_named_with_its_remedy(changes, expected):
     (problem,) = find_problems(replace(FACTS, **changes), NEEDS)
     assert expected in problem
+
+
+def test_a_later_python_is_enough_with_a_recent_glibc():
+    facts = replace(FACTS, glibc="2.39", pythons={"3.11": "/usr/bin/python3.11", "3.15": "/usr/bin/python3"})
+    assert list(find_problems(facts, NEEDS)) == []
+    assert facts.platforms == [Platform("aarch64", "3.15", "2.39")]
 
 
 def test_a_failed_connection_has_no_source_address():
@@ -136,7 +142,15 @@ class TestInstallers:
         platform = Platform("aarch64", "3.14", "2.36")
         wheel = placeholder_wheel(tmp_path, "1")
         path = write_bundle(tmp_path / "site.bundle", wheel, running_release(), platforms=[platform])
-        assert Bundle.read(Installers(path, tmp_path).provide(FACTS.platform)).manifest.glibc == "2.36"
+        assert Bundle.read(Installers(path, tmp_path).provide(FACTS.platforms[0])).manifest.glibc == "2.36"
+
+    def test_the_python_is_the_oldest_unless_the_bundle_is_for_another(self, tmp_path):
+        older, newer = platforms = replace(FACTS, glibc="2.41").platforms
+        wheel = placeholder_wheel(tmp_path, "1")
+        path = write_bundle(tmp_path / "site.bundle", wheel, running_release(), platforms=[newer])
+        assert (older.python, newer.python) == ("3.14", "3.15")
+        assert Installers(None, tmp_path).choose(platforms) == older
+        assert Installers(path, tmp_path).choose(platforms) == newer
 
     def test_a_kept_bundle_of_another_release_is_not_installed(self, tmp_path):
         bundle_of(tmp_path / "windlass.bundle", "0.1.0")

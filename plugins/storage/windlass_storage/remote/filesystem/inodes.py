@@ -69,6 +69,13 @@ class Directory(Inode):
     has_ghosts_until: float = 0.0
 
 
+@dataclass(slots=True)
+class Demand:
+    """A name was opened for reading, so another `open` may be on its way `until` this monotonic time."""
+
+    until: float = 0.0
+
+
 @dataclass(slots=True, eq=False)
 class File(Inode):
     """A file.
@@ -80,7 +87,7 @@ class File(Inode):
     - `content`, `descriptor`: its copy in the spool, which it has from its first change until it is closed and sent.
     - `record`: the spool's record, while the server lacks that copy.
     - `is_set_aside`: its changes were given up, so it accepts no more.
-    - `wanted_until`: its name was opened recently, so another `open` may be on its way.
+    - `demand`: shared with the files that it has replaced, whose late `open` is repeated on this one.
     - `outlives_name`: it was replaced, and keeps its copy for such an `open` until the kernel forgets it.
     """
 
@@ -96,7 +103,7 @@ class File(Inode):
     descriptor: int = -1
     record: Record | None = None
     is_set_aside: bool = False
-    wanted_until: float = 0.0
+    demand: Demand = field(default_factory=Demand)
     outlives_name: bool = False
 
     def is_version(self, version: Version) -> bool:

@@ -20,7 +20,7 @@ from windlass_storage.remote.filesystem.uploads import SMALL_BYTES, Uploads
 DIRECTORY_MODE = stat.S_IFDIR | 0o777
 FILE_MODE = stat.S_IFREG | 0o666
 MAX_NAME_BYTES = 255
-WANTED_SECONDS = 5.0
+DEMAND_SECONDS = 5.0
 """For this long after an `open`, a name is expected to be opened again."""
 
 
@@ -149,7 +149,7 @@ class Operations:
         file = self._file(number)
         is_repeated = self._reopening.pop(caller, None) is file
         if flags & os.O_ACCMODE == os.O_RDONLY:
-            file.wanted_until = time.monotonic() + WANTED_SECONDS
+            file.demand.until = time.monotonic() + DEMAND_SECONDS
         with file.lock:
             if file.parent is None and not file.content:  # the kernel looks the name up again
                 raise OSError(errno.ESTALE, "it was replaced or deleted since its lookup")
@@ -368,7 +368,7 @@ class Operations:
         The kernel repeats an `open` only once, and the next replacement could overtake that too.
         """
         self._keep_for_open_handles(replaced)
-        if time.monotonic() < replaced.wanted_until and replaced.size <= SMALL_BYTES:
+        if time.monotonic() < replaced.demand.until and replaced.size <= SMALL_BYTES:
             with suppress(OSError):
                 self._uploads.fetch(replaced)
 
@@ -408,7 +408,7 @@ class Operations:
                 held.callback(self._uploads.drop_copy_if_unused, replaced)
             self._server.move_file(old, join(new, name))
             if replaced is not None:
-                file.wanted_until = replaced.wanted_until
+                file.demand = replaced.demand
                 replaced.outlives_name = True
                 self._uploads.discard(replaced)
             self._tree.attach(file, target, name)

@@ -61,6 +61,11 @@ def full_name(listed: str, domain: str) -> str:
     return f"{name}.{domain}" if name else domain
 
 
+def status_of(error: OSError) -> int | None:
+    """Return the HTTP status of a module's error, or None if there was no response."""
+    return getattr(getattr(error, "response", None), "status_code", None)
+
+
 def with_final_dot(record: Record) -> str:
     """Return a record's value, in which a name is absolute."""
     return f"{record.value}." if record.type == "CNAME" else record.value

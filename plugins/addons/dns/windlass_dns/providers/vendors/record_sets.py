@@ -7,10 +7,8 @@ from collections.abc import Iterator, Sequence
 from http import HTTPStatus
 from typing import Any, NamedTuple, override
 
-from requests import HTTPError
-
 from windlass_dns.provider import ProviderError, Record
-from windlass_dns.providers.vendors.api import VendorApi, as_in_zone_file
+from windlass_dns.providers.vendors.api import VendorApi, as_in_zone_file, status_of
 
 AZURE_FIELDS = {"A": "ipv4Address", "AAAA": "ipv6Address", "CNAME": "cname"}
 
@@ -186,8 +184,8 @@ class Gandi(RecordSets):
     def _read(self, name: str) -> Iterator[RecordSet]:
         try:
             listed = self._module._get(self._url_of(name))
-        except HTTPError as error:
-            if getattr(error.response, "status_code", None) != HTTPStatus.NOT_FOUND:
+        except OSError as error:
+            if status_of(error) != HTTPStatus.NOT_FOUND:
                 raise
             listed = []
         for found in listed:

@@ -8,10 +8,9 @@ from http import HTTPStatus
 from typing import Any, NamedTuple, override
 
 from lexicon.config import DictConfigSource
-from requests import HTTPError
 
 from windlass_dns.provider import ProviderError, Record
-from windlass_dns.providers.vendors.api import VendorApi, full_name, with_final_dot
+from windlass_dns.providers.vendors.api import VendorApi, full_name, status_of, with_final_dot
 
 INVALID = (HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_CONTENT)
 
@@ -172,11 +171,9 @@ class AnyVendor(SingleRecords):
         """Return whether the vendor accepts a final dot. One that does not has no relative targets either."""
         try:
             return self._module.create_record(alias.type, alias.name, with_final_dot(alias)) is not False
-        except HTTPError as error:
-            if getattr(error.response, "status_code", None) not in INVALID:
+        except OSError as error:
+            if status_of(error) not in INVALID:
                 raise
-        except OSError:
-            raise
         except Exception:  # noqa: BLE001 - modules report a rejected value with anything
             return False
         return False

@@ -116,6 +116,7 @@ def test_unsent_file_replaces_no_other_and_can_be_deleted(volume):
 def test_unsent_file_follows_its_directory_through_a_crash(volume):
     mount = volume.mount()
     (mount / "draft").mkdir()
+    del volume.bucket.objects[f"{DATA}/draft/.windlass-directory"]  # a full bucket could not move it
     volume.fill()
     write_in_vain(mount / "draft/file", b"text")
     (mount / "draft").rename(mount / "final")

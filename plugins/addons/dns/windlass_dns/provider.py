@@ -17,7 +17,7 @@ class Record(NamedTuple):
     name: str
     """The full name in lower case, without a final dot. The zone's apex is its domain."""
     type: str
-    """`A`, `AAAA`, `CNAME` or `TXT`. `NS` is only listed, never written."""
+    """`A`, `AAAA`, `CNAME` or `TXT`. Other types, such as `NS`, are only listed, never written."""
     value: str
     """An address, a name without a final dot, or text without the quotes of a zone file.
 

@@ -9,7 +9,7 @@ from windlass import ObjView
 from windlass_dns.addresses import is_within, records_for
 from windlass_dns.claims import INGRESS, Claim, overrides_wildcard
 from windlass_dns.names import CONFLICT, NO_ADDRESS, OVERRIDE_ANNOTATION, PUBLISHED, RESERVED, UNMANAGED
-from windlass_dns.ownership import MAX_TEXT_LENGTH, Survey, describe, marker_for, marker_name, survey
+from windlass_dns.ownership import ADDRESS_TYPES, MAX_TEXT_LENGTH, Survey, describe, marker_for, marker_name, survey
 from windlass_dns.provider import ProviderError, Record
 from windlass_dns.session import Session
 from windlass_dns.surroundings import Delegation, Wildcard, find_delegation, find_foreign_wildcard, hidden_by
@@ -173,9 +173,21 @@ class Publisher:
             found = await self._survey(host)
             if found.other_owners:
                 return await self._yield(found)
-        await self._session.change(remove=found.own - wanted, add=wanted - found.own)
+        await self._replace(host, found.own - wanted, wanted - found.own)
         await self._session.change(remove=found.stale_markers(wanted, self._owner))
         return Outcome(PUBLISHED, describe(desired.records), desired.is_ingress)
+
+    async def _replace(self, host: str, old: Collection[Record], new: Collection[Record]) -> None:
+        """Put the old records back if only their removal succeeds, as for a CNAME beside a type that is not listed."""
+        try:
+            await self._session.change(remove=old, add=new)
+        except ProviderError as error:
+            if old and not error.retry_after_seconds:
+                with suppress(ProviderError):
+                    left = await self._session.read(host)
+                    if not any(record.type in ADDRESS_TYPES for record in left):
+                        await self._session.change(add=old)
+            raise
 
     async def _yield(self, found: Survey) -> Outcome:
         """Withdraw the markers without a record, so that two clusters do not block each other for good."""

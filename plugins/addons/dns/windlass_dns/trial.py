@@ -125,7 +125,8 @@ def _compare(purpose: str, name: str, found: Collection[Record], present: Collec
 def _steps(name: str) -> Iterator[_Step]:
     """Yield steps that remove all that they add."""
     first = Record(name, "A", "192.0.2.1")
-    others = [Record(name, "A", "192.0.2.10"), Record(name, "AAAA", "2001:db8::1")]
+    second = Record(name, "A", "192.0.2.10")
+    ipv6 = Record(name, "AAAA", "2001:db8::1")
     alias = Record(name, "CNAME", "example.net")
     wildcard = Record(f"*.{name}", "A", first.value)
     marker = marker_for(first, OWNER)
@@ -133,10 +134,11 @@ def _steps(name: str) -> Iterator[_Step]:
     text = marker._replace(value="-LoqXcYV8q5ONbJQxbmR7SCTNo3tiAXDfowyjxAjEu_")
     yield _Step("add a text", add=[marker])
     yield _Step("add a text beside another", add=[text])
-    yield _Step("add an address", add=[first])
-    yield _Step("add addresses beside another", add=others)
+    yield _Step("add an A record", add=[first])
+    yield _Step("add an A record beside another", add=[second])
+    yield _Step("add an AAAA record", add=[ipv6])
     yield _Step("remove one of several addresses", remove=[first])
-    yield _Step("replace addresses with a CNAME", remove=others, add=[alias])
+    yield _Step("replace addresses with a CNAME", remove=[second, ipv6], add=[alias])
     yield _Step("remove a CNAME", remove=[alias])
     yield _Step("add a wildcard", add=[wildcard])
     yield _Step("remove a wildcard", remove=[wildcard])

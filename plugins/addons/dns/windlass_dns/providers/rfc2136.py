@@ -24,7 +24,8 @@ from windlass_dns.provider import ProviderError, Record, Zone
 TIMEOUT_SECONDS = 15.0
 OPTIONS = ("server", "key_name", "key_secret", "key_algorithm")
 ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-sha1")
-TYPES = ("CNAME", "A", "AAAA", "TXT")
+TYPES = ("CNAME", "A", "AAAA", "TXT", "MX", "CAA")
+"""The last two are never written. They are listed because a server drops a CNAME that is added beside them."""
 KEY_HINT = "check key_name, key_secret, key_algorithm and both clocks"
 
 

@@ -25,6 +25,7 @@ DOMAIN = ProviderConformance.domain
 def bind(tmp_path_factory):
     records = (
         'sub NS ns.elsewhere.test.\nsplit TXT "one" "two"\ninner NS ns\nshared 77 TXT "theirs"\n*.wild 77 TXT "any"'
+        "\nmail MX 10 ns"
     )
     with run_bind(tmp_path_factory.mktemp("bind"), {DOMAIN: records, f"inner.{DOMAIN}": ""}) as running:
         yield running
@@ -49,6 +50,9 @@ class TestRfc2136(ProviderConformance):
 
     def test_the_strings_of_a_text_are_joined(self, provider):
         assert provider.list_records(f"split.{DOMAIN}") == [Record(f"split.{DOMAIN}", "TXT", "onetwo")]
+
+    def test_a_record_that_is_in_the_way_of_a_cname_is_listed(self, provider):
+        assert provider.list_records(f"mail.{DOMAIN}") == [Record(f"mail.{DOMAIN}", "MX", f"10 ns.{DOMAIN}")]
 
     def test_the_server_may_have_a_name(self, bind):
         assert Rfc2136(Zone(DOMAIN, bind.options | {"server": f"localhost:{bind.port}"})).list_records(f"ns.{DOMAIN}")

@@ -31,6 +31,10 @@ def drops_wildcards(provider, remove, add):
     provider.records = provider.records.difference(remove).union(one for one in add if "*" not in one.name)
 
 
+def drops_ipv6(provider, remove, add):
+    provider.records = provider.records.difference(remove).union(one for one in add if one.type != "AAAA")
+
+
 @pytest.mark.parametrize(
     ("change", "expected"),
     [
@@ -38,6 +42,7 @@ def drops_wildcards(provider, remove, add):
         (replaces_sets, "add a text beside another"),
         (removes_sets, "remove one of several addresses"),
         (drops_wildcards, "add a wildcard"),
+        (drops_ipv6, "add an AAAA record"),
     ],
 )
 def test_a_provider_that_fails_an_operation_gets_no_host(world, monkeypatch, change, expected):

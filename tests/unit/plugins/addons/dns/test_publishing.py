@@ -280,6 +280,19 @@ async def test_a_wildcard_that_comes_later_does_not_unpublish_a_host(provider):
     assert (await publish(provider, ADDRESS)).state == "Published"
 
 
+async def test_a_host_keeps_its_address_if_the_server_drops_its_cname(provider, monkeypatch):
+    await publish(provider, ADDRESS)
+    change = provider.change_records
+    monkeypatch.setattr(
+        provider, "change_records", lambda remove, add: change(remove, [one for one in add if one.type != "CNAME"])
+    )
+    with pytest.raises(ProviderError, match="does not list it"):
+        await publish(provider, "lb.example.net")
+    assert provider.addresses() == {f"{HOST} A {ADDRESS}"}
+    await publisher(provider).remove(HOST)
+    assert provider.records == set()
+
+
 def test_a_tls_entry_alone_requests_no_records():
     claims = claims_of_ingress(ingress("web", secured=[HOST]))
     assert desired_for(HOST, claims, zone(ingressAddresses=[ADDRESS])) == Desired("default", frozenset(), False, True)

@@ -33,6 +33,15 @@ def test_fix_matches_the_fault(message, fix):
     assert explain_pending(claim, None, [event], 0).fix.startswith(fix)
 
 
+def test_a_denial_may_concern_one_name():
+    assert "a rule against this name" in explain("notes~: 403 Forbidden", {})
+    assert "rule" not in explain("401 Unauthorized", {})
+
+
+def test_a_wrong_region_names_its_option():
+    assert "`windlass storage add -o region=NAME`" in explain("AuthorizationHeaderMalformed: unexpected scope", {})
+
+
 def test_only_an_old_copy_is_to_be_discarded():
     old = {"name": "pv", "annotations": {OLD_COPY: ""}}
     assert "`windlass volumes discard pv`" in describe_unclaimed({"metadata": old})

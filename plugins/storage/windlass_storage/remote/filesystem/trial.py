@@ -64,6 +64,7 @@ class Trial:
             self._replace,
             self._directories,
             self._dot_files,
+            self._backup_files,
             self._index_files,
             self._pages,
             self._names,
@@ -125,6 +126,11 @@ class Trial:
         with self._trying("it obeys or rejects a file .htaccess", plain):
             self._round_trip("access", {".htaccess": TEXT})
 
+    def _backup_files(self) -> None:
+        denied = "remove any rule against them (lighttpd: `url.access-deny`)"
+        with self._trying("it rejects names that end in `~` or `.inc`", denied):
+            self._round_trip("backup", dict.fromkeys(("file~", "file.inc"), TEXT))
+
     def _index_files(self) -> None:
         with self._trying("a file index.html makes its directory unusable", "Apache: `DirectoryIndex disabled`"):
             self._round_trip("index", {"index.html": TEXT})
@@ -133,9 +139,13 @@ class Trial:
             _expect(self._server.version("views/page") is None, "a missing file was found")
 
     def _pages(self) -> None:
-        handlers = "serve all files as they are (Apache: `SetHandler None`, `RemoveHandler var`, `Options -Includes`)"
-        with self._trying("it runs or changes web pages", handlers):
-            self._round_trip("pages", dict.fromkeys(("page.php", "page.shtml", "page.var"), PAGE))
+        handlers = (
+            "serve all files as they are (Apache: `SetHandler None`, `RemoveHandler var`, `Options -Includes`; "
+            "lighttpd: no `static-file.exclude-extensions`)"
+        )
+        for extension in ("php", "shtml", "var"):
+            with self._trying(f"it runs, changes or withholds a .{extension} file", handlers):
+                self._round_trip(extension, {f"page.{extension}": PAGE})
         with self._trying("it unpacks compressed files", "send no Content-Encoding (Apache: `RemoveEncoding .gz`)"):
             self._round_trip("packed", {"file.gz": gzip.compress(TEXT)})
 

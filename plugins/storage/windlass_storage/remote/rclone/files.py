@@ -38,6 +38,7 @@ _REJECTED = re.compile(
     r"Unauthorized|Forbidden|unable to authenticate|InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken"
     r"|unexpected message type 51"  # SSH's response to a wrong password
 )
+_WRONG_REGION = re.compile(r"AuthorizationHeaderMalformed|BucketRegionError|PermanentRedirect")
 _UNUSABLE = re.compile(r"[\0\r\n\ud800-\udfff]")
 _LOG_TIME = re.compile(r"^[\d/]+ [\d:]+ ")
 
@@ -132,8 +133,11 @@ def explain(log: str, secret: Mapping[str, str], *, names_credentials: bool = Tr
     is_rejected = _REJECTED.search(message)
     for value in filter(None, map(secret.get, SECRET_OPTIONS)):
         message = message.replace(value, "***")
+    if _WRONG_REGION.search(message):
+        return f"the server has another region; set it with `windlass storage add -o region=NAME` ({message[:300]})"
     if is_rejected and names_credentials:
-        return f"the server rejects the credentials; set them with `windlass storage add` ({message[:300]})"
+        rule = ", unless it has a rule against this name" if is_rejected[0] == "Forbidden" else ""
+        return f"the server rejects the credentials{rule}; set them with `windlass storage add` ({message[:300]})"
     return message[:400]
 
 

@@ -2,13 +2,16 @@
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, Generic, cast
+from typing import TYPE_CHECKING, Any, Generic, cast
 
 from windlass.apimachinery.meta import new_controller_ref
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjectT, ObjView, OwnedT
 from windlass.errors import NotFoundError, WindlassError
 from windlass.plugin.interfaces.controller import ControllerContext
+
+if TYPE_CHECKING:
+    from windlass.operators.owning import Applied
 
 
 class TemporaryError(WindlassError):
@@ -39,6 +42,7 @@ class Handling(Generic[ObjectT]):
     operator_name: str
     status: Obj = field(default_factory=dict)
     _former: Callable[[], ObjectT | None] | None = field(default=None, repr=False)
+    _applied: Applied | None = field(default=None, repr=False)
 
     @property
     def former(self) -> ObjectT | None:
@@ -55,7 +59,8 @@ class Handling(Generic[ObjectT]):
 
         It is deleted with `obj`, whose name and namespace are its defaults. If an object of that name exists that the
         operator has not created for `obj`, it is left alone, and TemporaryError is raised. With `adopt`, it is taken
-        over unless it has another controller.
+        over unless it has another controller. For a resource in `owns`, a call that would change nothing sends no
+        request.
         """
         from windlass.operators.owning import NotOwnedError, apply_owned  # noqa: PLC0415 - it imports the client
 
@@ -67,6 +72,9 @@ class Handling(Generic[ObjectT]):
             raise PermanentError(f"an object in {namespace} can own only objects in that namespace")
         wanted = {"apiVersion": resource.api_version, **manifest, "metadata": metadata}
         untyped = cast("Resource", resource)
+        unchanged = self._applied.unchanged(untyped, wanted) if self._applied else None
+        if unchanged:
+            return cast("OwnedT", unchanged)
         try:
             owned = await apply_owned(self.context.client, untyped, wanted, manager=self.operator_name, adopt=adopt)
         except NotOwnedError as error:
@@ -76,6 +84,8 @@ class Handling(Generic[ObjectT]):
                 raise
             message = f"the API server does not serve {resource.qualified}; add the plugin or CRD that has them"
             raise NotFoundError(message, details=error.details) from error
+        if self._applied:
+            self._applied.record(untyped, wanted, owned)
         return cast("OwnedT", owned)
 
 

@@ -1,14 +1,48 @@
 """Apply an object for its owner, without taking over one that belongs to a user or to another controller."""
 
+from collections.abc import Mapping
+from copy import deepcopy
+
 from windlass.apimachinery.meta import get_controller_of
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.client.client import Client
+from windlass.client.informer import Informer
 from windlass.errors import NotFoundError, WindlassError
 
 
 class NotOwnedError(WindlassError):
     """The object exists, and the operator has not created it for this owner."""
+
+
+class Applied:
+    """What was last applied for one owner. A handler that runs often then sends no request while nothing changes."""
+
+    def __init__(self, informers: Mapping[Resource, Informer]) -> None:
+        self._informers = informers
+        self._last: dict[tuple[Resource, str, str], tuple[Obj, Obj]] = {}
+
+    def unchanged(self, resource: Resource, wanted: Obj) -> Obj | None:
+        """Return the last result, if the manifest is the same and the cache shows no later change of the object."""
+        key = _key(resource, wanted)
+        if key not in self._last:
+            return None
+        manifest, result = self._last[key]
+        cached = self._informers[resource].get(*key[1:])
+        is_current = (
+            cached is not None and cached["metadata"]["resourceVersion"] == result["metadata"]["resourceVersion"]
+        )
+        return deepcopy(result) if is_current and manifest == wanted else None
+
+    def record(self, resource: Resource, wanted: Obj, result: Obj) -> None:
+        """Remember an apply, and forget the objects that were deleted."""
+        self._last = {key: last for key, last in self._last.items() if self._informers[key[0]].get(*key[1:])}
+        if resource in self._informers:
+            self._last[_key(resource, wanted)] = deepcopy((wanted, result))
+
+
+def _key(resource: Resource, obj: Obj) -> tuple[Resource, str, str]:
+    return resource, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
 
 
 async def apply_owned(client: Client, resource: Resource, wanted: Obj, *, manager: str, adopt: bool) -> Obj:

@@ -21,6 +21,7 @@ from windlass.errors import NotFoundError
 from windlass.operators import marks
 from windlass.operators.calling import HandlerCalls, subject_of
 from windlass.operators.handling import Handler, Handlers, Handling, PermanentError, Settings, TemporaryError
+from windlass.operators.owning import Applied
 from windlass.operators.workers import Workers
 from windlass.plugin.interfaces.controller import ControllerContext
 
@@ -41,6 +42,7 @@ class _Progress:
 
     uid: str
     subject: str
+    applied: Applied
     written_version: str = ""
     handled: str = ""
     """The last value of the annotation, which some tools remove."""
@@ -81,9 +83,10 @@ class OperatorRunner:
             while_slow=self._workers.substituting,
         )
         self._workers.loop.feed(self._objects, own_key)
-        for owned in settings.owns:
+        self._owned = {owned: context.informers.informer(owned) for owned in settings.owns}
+        for informer in self._owned.values():
             # Without that resource, `Handling.own` reports the reason on each object.
-            self._workers.loop.feed(context.informers.informer(owned), self._owner_keys, optional=True)
+            self._workers.loop.feed(informer, self._owner_keys, optional=True)
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -106,7 +109,9 @@ class OperatorRunner:
             del self._progress[key]
         if obj is None:
             return None
-        progress = self._progress.setdefault(key, _Progress(obj["metadata"]["uid"], subject_of(obj)))
+        progress = self._progress.setdefault(
+            key, _Progress(obj["metadata"]["uid"], subject_of(obj), Applied(self._owned))
+        )
         if progress.written_version and not self._objects.has_seen(progress.written_version):
             return None  # the event of that write enqueues the key again
         seconds = self._seconds_until_retry(obj, progress)
@@ -217,7 +222,7 @@ class OperatorRunner:
         has_succeeded = True
         mark = annotations_of(obj).get(self._mark) or progress.handled
         former = partial(marks.former_of, obj, mark) if self._keeps_former else None
-        handling = Handling(deepcopy(obj), self._context, self._name, _former=former)
+        handling = Handling(deepcopy(obj), self._context, self._name, _former=former, _applied=progress.applied)
         for handler in handlers:
             try:
                 await self._calls.call(handler, handling, obj)

@@ -10,7 +10,7 @@ import pytest
 from tests.support.manual import text_of
 from windlass import Resource, hookimpl
 from windlass.apis.resources import CONFIGMAPS
-from windlass.operators import Operator, PermanentError, TemporaryError
+from windlass.operators import Operator, PermanentError, TemporaryError, owning
 
 BACKUPS = Resource("example.org", "v1", "backups")
 PAGE = "extend/operators.md#controllers-as-handlers"
@@ -159,6 +159,28 @@ def test_an_owned_object_is_restored(start):
     assert cluster.wait_for("configmaps", "one", lambda it: it["metadata"]["uid"] != first["uid"])["data"] == {
         "size": "1"
     }
+
+
+def test_an_owned_object_is_applied_again_only_after_a_change(start, monkeypatch):
+    operator = Operator("backups", BACKUPS, owns=[CONFIGMAPS])
+    applies = []
+    apply_owned = owning.apply_owned
+    monkeypatch.setattr(owning, "apply_owned", lambda *args, **more: applies.append(1) or apply_owned(*args, **more))
+
+    @operator.timer(seconds=1)
+    async def describe(it):
+        await it.own(CONFIGMAPS, {"kind": "ConfigMap", "data": {"size": str(it.obj["spec"]["size"])}})
+
+    cluster = start(operator)
+    cluster.apply(backup())
+    cluster.advance(10)
+    assert len(applies) == 1
+    cluster.delete("configmaps", "one")
+    cluster.advance(10)
+    assert (len(applies), cluster.get("configmaps", "one")["data"]) == (2, {"size": "1"})
+    cluster.patch("backups", "one", {"spec": {"size": 2}})
+    cluster.advance(10)
+    assert (len(applies), cluster.get("configmaps", "one")["data"]) == (3, {"size": "2"})
 
 
 @pytest.mark.parametrize(

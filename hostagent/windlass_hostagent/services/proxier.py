@@ -18,6 +18,7 @@ from windlass.plugin.interfaces.degradation import Degradation, DegradedConditio
 from windlass.plugin.interfaces.proxy import (
     BALANCER_RECORDS,
     POD_PREFIX,
+    RESET_CONNECTIONS,
     NodeProxyConfig,
     PodPorts,
     ProxyDriver,
@@ -222,7 +223,8 @@ class ServiceProxier:
         slices: Sequence[ObjView] = self._slices.by_index("service", "/".join(key))
         slices = [endpoint_slice for endpoint_slice in slices if HEADLESS_LABEL not in labels_of(endpoint_slice)]
         if self._reachability is not None:
-            slices = self._reachability.usable(slices)
+            resets = annotations_of(found).get(RESET_CONNECTIONS) == "true"
+            slices = self._reachability.usable(slices, keeps_last=not resets)
         if not slices and self._dns_addresses:
             slices = local_slices(found, self._dns_addresses, self._configure().node_name)
         is_held = self._holds.seconds_left(key, found, slices) > 0

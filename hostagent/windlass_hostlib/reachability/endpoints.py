@@ -36,11 +36,13 @@ def locations_at(address: str, slices: Iterable[ObjView]) -> set[str]:
     }
 
 
-def without_unreachable(slices: Sequence[ObjView], unreachable: Collection[str]) -> Sequence[ObjView]:
+def without_unreachable(
+    slices: Sequence[ObjView], unreachable: Collection[str], *, keeps_last: bool = True
+) -> Sequence[ObjView]:
     """Return one Service's slices without the endpoints at these locations.
 
-    A slice stays whole unless each of its ports keeps a ready endpoint in its IP family. The verdict may be wrong, and
-    an endpoint that may work is better than none.
+    With `keeps_last`, a slice stays whole unless each of its ports keeps a ready endpoint in its IP family. The verdict
+    may be wrong, and an endpoint that may work is better than none.
     """
     if not unreachable:
         return slices
@@ -53,6 +55,8 @@ def without_unreachable(slices: Sequence[ObjView], unreachable: Collection[str])
         }
         for endpoint_slice in slices
     ]
+    if not keeps_last:
+        return reduced
     served = {
         port
         for endpoint_slice in reduced

@@ -65,9 +65,9 @@ class ReachabilityMonitor:
         """Return whether a peer is known to be unreachable."""
         return name in self._unreachable
 
-    def usable(self, slices: Sequence[ObjView]) -> Sequence[ObjView]:
+    def usable(self, slices: Sequence[ObjView], *, keeps_last: bool = True) -> Sequence[ObjView]:
         """Return one Service's slices without the endpoints that should get no traffic."""
-        return without_unreachable(slices, self._excluded)
+        return without_unreachable(slices, self._excluded, keeps_last=keeps_last)
 
     def on_change(self, listener: Listener) -> None:
         """Call `listener` whenever a peer becomes unreachable or reachable, with the slices that have its endpoints."""

@@ -15,6 +15,8 @@ from windlass.apimachinery.meta import annotations_of
 ServiceKey: TypeAlias = tuple[str, str]
 """Namespace and name. A pod's name is prefixed with `POD_PREFIX`, which cannot begin a Service's name."""
 POD_PREFIX = "pod/"
+RESET_CONNECTIONS = "windlass.dev/reset-connections"
+"""An annotation of a Service. With `true`, a driver should reset the TCP connections of an endpoint that leaves."""
 ANNOUNCED_BY = "windlass.dev/announced-by"
 """A record of a Service: the node that announces its load balancer addresses."""
 STANDBY_NODES = "windlass.dev/standby-nodes"

@@ -25,7 +25,7 @@ from windlass_hostlib.nft_support import try_ruleset
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
 from windlass_network.netlink import link_names, with_netlink
 from windlass_network.nftables.bridged import filter_bridges_of
-from windlass_network.nftables.flows import UDP_PROTOCOLS, FlowTable, UdpFrontends, removed_routes
+from windlass_network.nftables.flows import UDP_PROTOCOLS, FlowTable, UdpFrontends, removed_routes, reset_routes
 from windlass_network.nftables.gate.cluster import describe_cluster
 from windlass_network.nftables.gate.keeper import POLL_SECONDS, Gate
 from windlass_network.nftables.monitor import Poll
@@ -250,6 +250,7 @@ class NftablesProxy:
         which the table may have been missing or outdated.
         """
         routes = {route for key in before for route in removed_routes(before[key], now.get(key, []))}
+        resets = {route for key in before for route in reset_routes(before[key], now.get(key, []))}
         changed = _udp(before) ^ _udp(now)
         versions = {frontend.family for frontend in changed}
         if everywhere:
@@ -264,6 +265,8 @@ class NftablesProxy:
                 frontends = UdpFrontends(self._served_udp(), kernel.local_addresses(netlink))
                 for version in versions:
                     self._flows.forget_stale_udp(frontends, version, ports)
+            if resets:
+                self._flows.reset(resets)
 
         try:
             if routes or versions:

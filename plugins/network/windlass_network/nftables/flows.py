@@ -14,10 +14,12 @@ from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT, IPS_SEEN_REPLY, N
 
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.netlink import ignoring
+from windlass_network.nftables.resets import provoke
 from windlass_network.services.frontends import ANY_PROTOCOL, Endpoint, Frontend, family_of
 from windlass_network.services.martians import is_loopback
 
 PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": socket.IPPROTO_SCTP}
+PROTOCOL_NAMES = {number: name for name, number in PROTOCOLS.items()}
 UDP_PROTOCOLS = ("udp", ANY_PROTOCOL)
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
@@ -44,6 +46,11 @@ class Flow(NamedTuple):
 def removed_routes(before: Sequence[Frontend], now: Sequence[Frontend]) -> set[Route]:
     """Return the TCP and SCTP endpoints that frontends have lost. Pure."""
     return _routes(before) - _routes(now)
+
+
+def reset_routes(before: Sequence[Frontend], now: Sequence[Frontend]) -> set[Route]:
+    """Return the lost endpoints whose established connections must end. Pure."""
+    return removed_routes([frontend for frontend in before if frontend.resets], now)
 
 
 def _routes(frontends: Sequence[Frontend]) -> set[Route]:
@@ -152,12 +159,18 @@ class FlowTable:
         )
 
     def _forget_listed(self, routes: Collection[Route]) -> None:
-        wanted = {(PROTOCOLS[protocol], *rest) for protocol, *rest in routes}
         # Without the mark, each failed probe of the last two minutes would be decoded too.
         for flow in self._list(socket.AF_UNSPEC, **UNANSWERED, **TO_SERVICES):  # Linux before 5.15 ignores the status
-            taken = {(flow.protocol, ip, flow.target.port, flow.receiver.address) for ip in ("", flow.target.address)}
-            if taken & wanted and not flow.status & IPS_SEEN_REPLY:
+            if _takes(flow, routes) and not flow.status & IPS_SEEN_REPLY:
                 self._delete(flow)
+
+    def reset(self, routes: Collection[Route]) -> None:
+        """End the established connections of these routes."""
+        listed = self._list(socket.AF_UNSPEC, **TO_SERVICES)
+        flows = [flow for flow in listed if _takes(flow, routes) and flow.status & IPS_SEEN_REPLY]
+        for flow in flows:
+            self._delete(flow)
+        provoke([(flow.sender, flow.target) for flow in flows])
 
     def _list(self, family: int, **only: Any) -> Iterator[Flow]:
         for entry in list(self._open(family).dump(**only)):
@@ -174,6 +187,11 @@ class FlowTable:
         key = NFCTAttrTuple(family, saddr=saddr, daddr=daddr, proto=flow.protocol, sport=sport, dport=dport)
         with ignoring(errno.ENOENT):
             self._open(family).entry("del", tuple_orig=key)
+
+
+def _takes(flow: Flow, routes: Collection[Route]) -> bool:
+    protocol = PROTOCOL_NAMES.get(flow.protocol)
+    return any((protocol, ip, flow.target.port, flow.receiver.address) in routes for ip in ("", flow.target.address))
 
 
 def _flags(key: Any) -> int:

@@ -14,6 +14,7 @@ from windlass.objects import annotations_of, canonical_ip, validate_cidr
 from windlass.plugin.interfaces.proxy import (
     NODE_ADDRESSES,
     POD_PREFIX,
+    RESET_CONNECTIONS,
     NodeProxyConfig,
     PodPorts,
     ProxyProblem,
@@ -62,6 +63,7 @@ class Frontend:
     - `on_node`: the address is served only if it is this node's, so that another machine's cannot be taken over.
     - `hairpin`: endpoints that may be on this node, whose connections to themselves must be masqueraded.
     - `spared`: node addresses on which a host process keeps the port of a frontend without `address`.
+    - `resets`: the TCP connections of an endpoint end when it leaves.
     """
 
     family: int
@@ -76,6 +78,7 @@ class Frontend:
     on_node: bool = False
     hairpin: tuple[str, ...] = ()
     spared: tuple[str, ...] = ()
+    resets: bool = False
 
 
 class _Candidate(NamedTuple):
@@ -159,6 +162,8 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
             ]
             found += builder.node_port()
             found += builder.host_port(host_address)
+    if annotations_of(state.service).get(RESET_CONNECTIONS) == "true":
+        found = [replace(frontend, resets=frontend.protocol == "tcp") for frontend in found]
     if state.is_held:
         found = [_held(frontend) if frontend.protocol == "tcp" else frontend for frontend in found]
     if annotations_of(state.service).get(ALL_PORTS) == "true":

@@ -14,7 +14,7 @@ import pytest
 from tests.support.nftables import InNamespace, node_config, running_proxy
 from tests.support.waiting import eventually
 from windlass.errors import NetworkDriverError
-from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, ServiceState
+from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, RESET_CONNECTIONS, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
     NODE_IP,
@@ -58,6 +58,16 @@ with socket.create_connection((sys.argv[1], 80), 30) as connection:
     for line in sys.stdin:
         connection.sendall(line.encode())
         print(connection.recv(100).decode(), end="", flush=True)
+"""
+WAIT = """
+import socket, sys
+with socket.create_connection((sys.argv[1], 80), 20) as connection:
+    print("in", flush=True)
+    for _ in sys.stdin:
+        try:
+            connection.recv(100)
+        except OSError as error:
+            print(type(error).__name__, flush=True)
 """
 KNOCK = """
 import select, socket, sys
@@ -344,6 +354,26 @@ class TestNftables(ProxyConformance):
             client.end()
             server.end()
         assert answers == ["before", "after", f"{TWO}:8080"]
+
+    @pytest.mark.parametrize("has_successor", [True, False])
+    @pytest.mark.parametrize("is_pod", [True, False])
+    async def test_a_waiting_client_is_reset_if_the_service_asks(self, proxy, network, has_successor, is_pod):
+        """The client sends nothing, so it would never notice that its server is lost."""
+
+        def resetting(*endpoints):
+            found = state(*endpoints, port=8090)
+            found.service["metadata"]["annotations"] = {RESET_CONNECTIONS: "true"}
+            return found
+
+        await proxy.sync(keyed(resetting(endpoint(ONE))))
+        server = network.start(network.pods[ONE], ECHO)
+        client = network.start(network.pods[TWO] if is_pod else network.node, WAIT, VIP)
+        try:
+            await proxy.apply({WEB: resetting(endpoint(TWO)) if has_successor else resetting()})
+            assert client.say("wait") == "ConnectionResetError"
+        finally:
+            client.end()
+            server.end()
 
     async def test_an_unanswered_connection_moves_to_another_endpoint(self, proxy, network):
         """The endpoint's host is lost, the endpoint leaves the Service; what the client sends again goes elsewhere."""

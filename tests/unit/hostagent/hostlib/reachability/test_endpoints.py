@@ -30,6 +30,11 @@ def test_the_last_endpoints_of_a_port_and_family_are_kept(other):
     assert remaining(endpoint_slice("web", [pod_on(2), pod_on(3)]), other)[0] == ["n2", "n3"]
 
 
+def test_the_last_endpoint_is_removed_on_request():
+    (reduced,) = without_unreachable([endpoint_slice("db", [pod_on(2)])], ["n2"], keeps_last=False)
+    assert reduced["endpoints"] == []
+
+
 def test_two_ready_pods_are_probed_before_any_on_the_host_network():
     addresses = host_ip(2), "db.example", pod_ip(2, 3), pod_ip(2, 3), pod_ip(2, 4), pod_ip(2, 5)
     endpoints = [pod_on(1), pod_on(2, ready=False), *({"addresses": [ip], "nodeName": "n2"} for ip in addresses)]

@@ -9,7 +9,7 @@ from windlass.parts import current_part
 
 PREFIXES = {
     "apiserver": ("apiserver_", "windlass_store_", "windlass_zookeeper_"),
-    "manager": ("leader_election_", "scheduler_", "windlass_restarts", "windlass_volume_backup_"),
+    "manager": ("leader_election_", "scheduler_", "windlass_postgres_", "windlass_restarts", "windlass_volume_backup_"),
     "hostagent": ("kubelet_", "storage_operation_", "windlass_dns_", "windlass_hostagent_"),
 }
 """The metrics of only one server. In a shared process the others leave them out, or a sum would count them thrice."""

@@ -1,0 +1,158 @@
+"""The operator's loop: read a database's objects, plan, and carry the plan out."""
+
+import json
+from contextlib import suppress
+from dataclasses import replace
+
+from windlass import AlreadyExistsError, NotFoundError, Obj, Resource
+from windlass.apis import resources
+from windlass.apis.resources import ENDPOINTS, NODES, PERSISTENTVOLUMECLAIMS, PODS, SECRETS, STATEFULSETS
+from windlass.client import Client
+from windlass.objects import labels_of
+from windlass.operators import Handling, Operator, TemporaryError
+from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_postgres import credentials, manifests
+from windlass_postgres.metrics import exporting
+from windlass_postgres.names import DATABASES, SCOPE_LABEL, Names
+from windlass_postgres.observing import Observed
+from windlass_postgres.planning import Plan, plan
+from windlass_postgres.status import hopeless_standbys, status_of
+
+SYNC_SECONDS = 3
+OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
+OWNED = (
+    resources.CONFIGMAPS,
+    resources.PODDISRUPTIONBUDGETS,
+    resources.ROLEBINDINGS,
+    resources.ROLES,
+    resources.SERVICEACCOUNTS,
+    resources.SERVICES,
+    SECRETS,
+    STATEFULSETS,
+)
+
+operator = Operator("postgres", DATABASES, owns=OWNED)
+
+
+class PostgresController:
+    """The operator, with its metrics."""
+
+    def __init__(self, context: ControllerContext) -> None:
+        self._databases = context.informers.informer(DATABASES)
+        self._operator = operator.registration().build(context)
+
+    async def run(self) -> None:
+        """Run until cancelled."""
+        with exporting(self._databases.list):
+            await self._operator.run()
+
+
+@operator.timer(seconds=SYNC_SECONDS)
+async def sync(it: Handling[Obj]) -> None:
+    """Take the next step. A timer calls it, because Patroni changes the pods and its records every second."""
+    now = it.context.clock.now()
+    observed = await _observe(it.context.client, it.obj)
+    it.status.update(status_of(observed, now))
+    step = plan(observed, hopeless_standbys(it.status, now))
+    try:
+        await _provide(it, observed, step)
+    except TemporaryError as error:  # a name is taken
+        it.status["conditions"][0] |= {"status": "False", "reason": "NameTaken", "message": f"{error}."}
+        raise
+    await _change_instances(it, step)
+
+
+async def _observe(client: Client, database: Obj) -> Observed:
+    """Read from the API server. With a cache, a pod that was just deleted could still count as a standby."""
+    names = Names.of(database)
+
+    async def labelled(resource: Resource) -> dict[str, Obj]:
+        found = await client.list(resource, names.namespace, label_selector=names.selector)
+        return {obj["metadata"]["name"]: obj for obj in found["items"]}
+
+    stateful_sets = await labelled(STATEFULSETS)
+    claims = await labelled(PERSISTENTVOLUMECLAIMS)
+    claims = {name: claim for name, claim in claims.items() if names.is_claim(name)}
+    pods = await labelled(PODS)
+    records = await labelled(ENDPOINTS)
+    observed = Observed(database, stateful_sets.get(names.scope), pods, claims, records)
+    nodes = {instance.node for instance in observed.instances if instance.node and not instance.is_up}
+    return replace(observed, lost_nodes={node for node in nodes if await _is_lost(client, node)})
+
+
+async def _is_lost(client: Client, name: str) -> bool:
+    try:
+        node = await client.get(NODES, name)
+    except NotFoundError:
+        return True
+    return any(taint["key"] == OUT_OF_SERVICE for taint in node["spec"].get("taints") or ())
+
+
+async def _provide(it: Handling[Obj], observed: Observed, step: Plan) -> None:
+    names = observed.names
+    client = it.context.client
+
+    async def own(resource: Resource, manifest: Obj) -> None:
+        metadata = {"name": names.scope, "labels": names.labels, **manifest.get("metadata", {})}
+        await it.own(resource, {**manifest, "metadata": metadata})
+
+    for resource, manifest in manifests.supporting_objects(names, step.ordinals):
+        await own(resource, manifest)
+    for name in names.records:
+        if name not in observed.records:
+            await _create_kept(client, ENDPOINTS, names, name, {})
+    if step.config != observed.config:
+        changes = {"metadata": {"annotations": {"config": json.dumps(step.config)}}}
+        await client.patch(ENDPOINTS, f"{names.scope}-config", changes, names.namespace)
+    try:
+        server = _if_ours(await client.get(SECRETS, names.server_secret, names.namespace), names)
+    except NotFoundError:
+        secret = credentials.server_secret(names, it.context.clock.now())
+        server = await _create_kept(client, SECRETS, names, names.server_secret, secret)
+    await own(SECRETS, credentials.application_secret(names, server))
+    for ordinal in step.ordinals:
+        if names.claim(ordinal) not in observed.claims:
+            with suppress(NotFoundError):  # a StatefulSet would use any claim of that name
+                _if_ours(await client.get(PERSISTENTVOLUMECLAIMS, names.claim(ordinal), names.namespace), names)
+    spec = manifests.stateful_set_spec(it.obj, step.ordinals, observed.stateful_set)
+    await own(STATEFULSETS, {"kind": "StatefulSet", "spec": spec})
+
+
+async def _create_kept(client: Client, resource: Resource, names: Names, name: str, content: Obj) -> Obj:
+    """Create an object without an owner, which stays with the data."""
+    metadata = {"name": name, "labels": names.labels}
+    try:
+        return await client.create(resource, {"metadata": metadata, **content}, names.namespace)
+    except AlreadyExistsError:
+        return _if_ours(await client.get(resource, name, names.namespace), names)
+
+
+def _if_ours(obj: Obj, names: Names) -> Obj:
+    if labels_of(obj).get(SCOPE_LABEL) != names.scope:
+        title = f"{obj['kind']} {obj['metadata']['name']}"
+        raise TemporaryError(f"{title} already exists, and this operator has not created it")
+    return obj
+
+
+async def _change_instances(it: Handling[Obj], step: Plan) -> None:
+    client = it.context.client
+
+    async def delete(resource: Resource, obj: Obj | None) -> None:
+        if obj:
+            metadata = obj["metadata"]
+            with suppress(NotFoundError):
+                await client.delete(resource, metadata["name"], metadata["namespace"], uid=metadata["uid"])
+
+    if step.rebuild:
+        message = f"Replacing {step.rebuild.name} of node {step.rebuild.node} with a new copy of the primary"
+        it.context.recorder.event(it.obj, "Normal", "Rebuilding", message)
+        await delete(PERSISTENTVOLUMECLAIMS, step.rebuild.claim)
+        await delete(PODS, step.rebuild.pod)
+    if step.restart:
+        it.context.recorder.event(it.obj, "Normal", "Restarting", f"Restarting {step.restart.name} for the new spec")
+        await delete(PODS, step.restart.pod)
+    for claim in step.surplus_claims:
+        await delete(PERSISTENTVOLUMECLAIMS, claim)
+    for claim in step.small_claims:
+        larger = {"spec": {"resources": {"requests": {"storage": it.obj["spec"]["size"]}}}}
+        await client.patch(PERSISTENTVOLUMECLAIMS, claim["metadata"]["name"], larger, claim["metadata"]["namespace"])

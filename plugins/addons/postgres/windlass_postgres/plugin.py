@@ -1,0 +1,47 @@
+"""The plugin `windlass-postgres`. Every process loads this module, so it imports the others when they are used."""
+
+from collections.abc import Sequence
+from pkgutil import resolve_name
+from typing import Any
+
+from windlass import CommandRegistration, ControllerRegistration, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
+from windlass_postgres.names import PLUGIN
+
+windlass_hookspec_versions = (1,)
+
+
+@hookimpl
+def register_kinds() -> Sequence[Any]:
+    """Register Postgres."""
+    return [resolve_name("windlass_postgres.schemas:KIND")]
+
+
+@hookimpl
+def register_controllers() -> Sequence[ControllerRegistration]:
+    """Register the operator."""
+
+    def build(context: Any) -> Any:
+        return resolve_name("windlass_postgres.controller:PostgresController")(context)
+
+    return [ControllerRegistration("postgres", build)]
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register `windlass postgres`."""
+    target = "windlass_postgres.commands:postgres"
+    return [CommandRegistration("postgres", target, "Create and use PostgreSQL databases.", "applications")]
+
+
+@hookimpl(optionalhook=True)
+def register_diagnosis_checks() -> Sequence[Any]:
+    """Register the check of databases."""
+    return list(resolve_name("windlass_postgres.checks:CHECKS"))
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a restore from electing a stale primary, and a copy of the cluster from writing to the archive."""
+    steps = "windlass_postgres.restoring"
+    return [RestoreRules(PLUGIN, keep=f"{steps}:keep", forget_machines=f"{steps}:forget_machines")]

@@ -1,0 +1,63 @@
+"""The status, and what `why` and the metrics make of it."""
+
+import json
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+
+import pytest
+
+from tests.support.postgres import BACKUP, NAMES, PRIMARY, STALLED, STANDBY, observed
+from windlass.objects import apply_merge_patch
+from windlass_postgres.checks import examine
+from windlass_postgres.metrics import values_of
+from windlass_postgres.names import ARCHIVE_REPORT
+from windlass_postgres.status import hopeless_standbys, status_of
+
+NOW = datetime(2027, 1, 9, tzinfo=UTC)
+CLUSTER = SimpleNamespace(age=lambda _obj: 3600, seconds_since=lambda _time: 0)
+
+
+def reported(state):
+    return apply_merge_patch(state.database, {"status": status_of(state, NOW)})
+
+
+@pytest.mark.parametrize(
+    ("reports", "reasons", "is_writable"),
+    [
+        ([PRIMARY, STANDBY, STANDBY], [], True),
+        ([PRIMARY, STANDBY, STALLED], ["StandbyLost"], True),
+        ([PRIMARY, STALLED, STALLED], ["WritesWait"], False),
+        ([STALLED, STALLED, STALLED], ["NoPrimary"], False),
+        ([PRIMARY | {"xlog_location": 1 << 30}, STANDBY, STANDBY], ["StandbyLags"], True),
+    ],
+)
+def test_each_fault_is_an_error_and_so_a_notification(reports, reasons, is_writable):
+    database = reported(observed(*reports))
+    assert [(one.reason, one.severity) for one in examine(database, CLUSTER)] == [(one, "error") for one in reasons]
+    assert values_of(database)["writable"] is is_writable
+
+
+def test_a_lost_standby_is_named_with_its_machine_and_its_lag():
+    database = reported(observed(PRIMARY, STANDBY, STALLED))
+    (problem,) = examine(database, CLUSTER)
+    assert problem.evidence == ["shop-postgres-2 on n2: Stalled, 8Mi behind"]
+    assert (values_of(database)["ready_instances"], values_of(database)["lag_bytes"]) == (2, 8 << 20)
+
+
+def test_a_failing_archive_is_reported_with_the_wal_that_waits():
+    state = observed(PRIMARY, STANDBY, STANDBY, backup=BACKUP)
+    report = {"error": "permission denied", "waitingBytes": 32 << 20}
+    state.pods[NAMES.pod(0)]["metadata"]["annotations"][ARCHIVE_REPORT] = json.dumps(report)
+    (problem,) = examine(reported(state), CLUSTER)
+    assert (problem.reason, problem.evidence) == ("ArchiveFailing", ["permission denied", "WAL that waits: 32Mi"])
+    assert values_of(reported(state))["archive_failing"]
+
+
+def test_a_stall_counts_from_its_start():
+    state = observed(PRIMARY, STANDBY, STALLED)
+    state.database["status"] = reported(state)["status"]
+    found = []
+    for minutes in (4, 6):
+        later = NOW + timedelta(minutes=minutes)
+        found.append(hopeless_standbys(status_of(state, later), later))
+    assert found == [[], [NAMES.pod(2)]]

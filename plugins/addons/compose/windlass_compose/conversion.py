@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
+from pkgutil import resolve_name
 
 from windlass import Obj
 from windlass.client.manifests import ApplySet, ReleaseOptions, apply_manifests
@@ -36,6 +37,7 @@ from windlass_compose.project_files import load
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares
 from windlass_compose.translation import SERVICE_LABEL, Translation, TranslationError, namespace_of, translate
+from windlass_compose.translation.databases import databases_of
 from windlass_compose.translation.inputs import Facts
 from windlass_compose.translation.takeover.containers import as_if_stopped, way_back
 from windlass_compose.translation.warnings import record_warnings
@@ -147,6 +149,7 @@ class Converter:
         self._check_builder()
         if images or not facts.deployed.workloads:
             await self._prepare_namespace(conversion)
+        await self._provide_database_image()
         built: dict[str, Inspection] = {}
         if images:
             images = await self._build(reused, built)
@@ -273,6 +276,12 @@ class Converter:
         images, warnings = resolve_images(services, applied)
         renewed = [service.name for service in applied if "*" in renewed or service.name in renewed]
         return replace(facts, images=images, renewed=renewed, is_preliminary=False), warnings
+
+    async def _provide_database_image(self) -> None:
+        """Let the extension build its image at the first use. Without it here, `why` reports a missing image."""
+        is_needed = any(not (spec or {}).get("image") for spec in databases_of(self.project.model).values())
+        if is_needed and self.request.may_write and self.request.client and find_spec("windlass_postgres"):
+            await resolve_name("windlass_postgres.images:provide_image")(self.request.client, self._namespace)
 
     def _check_builder(self) -> None:
         if self._unbuilt and find_spec("windlass_images") is None:

@@ -12,6 +12,8 @@ TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "host": ((str, list), "a DNS name, or a list of them"),
     "port": ((int, str), "a number"),
     "pull_secret": ((str,), "the name of a Secret"),
+    "postgres": ((dict,), "a mapping from names to databases"),
+    "database": ((str,), "the name of a database in `x-windlass.postgres`"),
     "traefik": ((bool,), "true or false"),
     "host_path": ((bool,), "true or false"),
     "storage": ((str,), "node, claim, copy or writable-copy"),

@@ -16,6 +16,7 @@ from graphlib import CycleError, TopologicalSorter
 from windlass import Obj
 from windlass_compose.names import namespace_of
 from windlass_compose.translation.checking import check_keys
+from windlass_compose.translation.databases import add_database, database_manifests
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.editions import changed_services, earlier_editions, record_editions
 from windlass_compose.translation.health import add_readiness
@@ -105,6 +106,7 @@ def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], 
         *project.claims.values(),
         *project.archives.values(),
         *shared_names,
+        *database_manifests(project),
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),
     ]
     return manifests, workloads
@@ -123,6 +125,7 @@ def _assemble(draft: Draft, built_image: str) -> None:
     choose_kind(draft)  # first, because it sets `is_one_off` and the initial `stops_first`
     add_metadata(draft)
     add_process(draft, built_image)
+    add_database(draft)
     add_security(draft)
     add_resources(draft)
     add_mounts(draft)

@@ -113,8 +113,9 @@ configs:
   inline: {content: text}
 """
 ROUTED = """
-x-windlass: {traefik: true}
+x-windlass: {traefik: true, postgres: {db: {}}}
 services:
+  worker: {image: a, x-windlass: {database: db}}
   web: {image: a, expose: [80], labels: ["traefik.http.routers.web.rule=Host(`a.test`)"]}
   api: {image: a, expose: [80], labels: ["traefik.http.routers.api.rule=Host(`b.test`)"], x-windlass: {traefik: false}}
 """

@@ -21,6 +21,7 @@ from tests.support.simulator.world import at_once
 pytestmark = [pytest.mark.root, pytest.mark.loop, pytest.mark.busybox, pytest.mark.zookeeper]
 PODS = "/api/v1/namespaces/default/pods"
 CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
+REPOSITORY = "/apis/backup.windlass.dev/v1/backuprepositories/main"
 LEASE_SECONDS = 20
 
 
@@ -191,7 +192,8 @@ def test_a_failing_archive_is_reported(rig):
 def test_a_drill_has_the_last_archived_commit_and_writes_nothing(rig):
     database = Database(rig, "shop")
     wait_for_backup(database)
-    rig.operator.windlass("volumes", "backup", "--all-namespaces", "--cluster")
+    rig.operator.windlass("volumes", "backup", f"data-{database.status()['primary']}")
+    retry(lambda: expect(get(rig.operator, REPOSITORY)["status"].get("lastClusterBackupTime"), "no backup of objects"))
     database.query("INSERT INTO writes VALUES (2)")
     rows = database.stored()
     rig.operator.windlass("exec", database.status()["primary"], "--", "pgbackrest", "check")

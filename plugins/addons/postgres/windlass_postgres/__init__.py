@@ -9,5 +9,5 @@ is the loop around these pure parts. The scripts in `pod/` run in the instances.
 - The claims, the records and the server's Secret have no owner, so they outlast the Postgres object.
 - The operator deletes a claim only while a primary runs on another one.
 
-docs/decisions/0034-postgres.md has the reasons.
+docs/decisions/0035-postgres.md has the reasons.
 """

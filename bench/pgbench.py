@@ -20,9 +20,8 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))  # the machines are in
 
 import orjson
 
-from tests.support.postgres import image_archive
 from tests.support.simulator.clients import get
-from tests.support.simulator.databases import Database, push_image
+from tests.support.simulator.databases import Database, image_archive, push_image
 from tests.support.simulator.rig import simulated_rig
 from windlass.testing.netns import private_network
 

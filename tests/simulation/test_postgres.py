@@ -12,9 +12,8 @@ from datetime import datetime
 import pytest
 
 from tests.support.needs import unavailable
-from tests.support.postgres import VARIABLE, image_archive
 from tests.support.simulator.clients import NotYetError, by_name, expect, get, request, retry
-from tests.support.simulator.databases import DATABASES, Database, push_image
+from tests.support.simulator.databases import DATABASES, VARIABLE, Database, image_archive, push_image
 from tests.support.simulator.rig import simulated_rig
 from tests.support.simulator.world import at_once
 

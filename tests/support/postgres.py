@@ -1,26 +1,17 @@
-"""Databases of `windlass-postgres`: the objects that Patroni would write, and the image for real ones."""
+"""Databases of `windlass-postgres`, with the objects that Patroni would write."""
 
 import json
-import os
-from pathlib import Path
 
 from windlass_postgres.manifests import pod_template, stateful_set_spec
 from windlass_postgres.names import Names
 from windlass_postgres.observing import Observed
 from windlass_postgres.settings import patroni_config
 
-VARIABLE = "WINDLASS_POSTGRES_IMAGE"
 NAMES = Names("shop", "default")
 PRIMARY = {"role": "primary", "state": "running", "xlog_location": 9 << 20}
 STANDBY = {"role": "replica", "state": "running", "replication_state": "streaming", "xlog_location": 9 << 20}
 STALLED = {"role": "replica", "state": "running", "xlog_location": 1 << 20}
 BACKUP = {"url": "/mnt/backups", "secretName": "archive", "retentionDays": 14}
-
-
-def image_archive():
-    """Return the file in which `docker save` has stored the image of the extension's Dockerfile, or None."""
-    path = os.environ.get(VARIABLE)
-    return Path(path) if path else None
 
 
 def database(**spec):

@@ -8,14 +8,21 @@ import subprocess
 import threading
 import time
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
-from tests.support.postgres import VARIABLE, image_archive
 from tests.support.simulator.clients import NotYetError, expect, get, retry
 
+VARIABLE = "WINDLASS_POSTGRES_IMAGE"
 DATABASES = "/apis/postgres.windlass.dev/v1/namespaces/default/postgreses"
 PSQL = ("psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1")
 MAX_WRITE_SECONDS = 30
 TABLE = "CREATE TABLE IF NOT EXISTS writes (number bigint PRIMARY KEY)"
+
+
+def image_archive():
+    """Return the file in which `docker save` has stored the image of the extension's Dockerfile, or None."""
+    path = os.environ.get(VARIABLE)
+    return Path(path) if path else None
 
 
 def push_image(rig):
@@ -43,7 +50,9 @@ class Database:
     def query(self, sql, **variables):
         command = [*PSQL, "--command", sql]
         with self._rig.network_of(self._rig.operator):
-            done = subprocess.run(command, env=self.environment | variables, capture_output=True, text=True, check=False)
+            done = subprocess.run(
+                command, env=self.environment | variables, capture_output=True, text=True, check=False
+            )
         expect(done.returncode == 0, done.stderr)
         return done.stdout.split()
 

@@ -25,7 +25,7 @@ def add_archive(pod: Obj, names: Names, spec: ObjView) -> None:
     backup = spec["backup"]
     (container,) = pod["containers"]
     options = {
-        "CONFIG": "/dev/null",
+        "CONFIG": "/data/run/pgbackrest.conf",
         "STANZA": names.name,
         "PG1_PATH": "/data/postgres",
         "PG1_SOCKET_PATH": "/data/run",

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -16,6 +17,7 @@ SERVER = "/etc/windlass/server"
 CA = f"{SERVER}/ca.crt"
 CERTIFICATE = f"{SERVER}/tls.crt"
 KEY = f"{SERVER}/tls.key"
+ARCHIVE_CA = Path("/etc/windlass/archive/ca.crt")
 SET_UP = r"""
 \set password `cat /etc/windlass/server/password`
 SELECT 'CREATE ROLE app LOGIN' WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'app') \gexec
@@ -104,6 +106,15 @@ def configuration() -> dict[str, Any]:
     }
 
 
+def archive_defaults() -> str:
+    """Return pgBackRest's file, with what depends on the optional keys of the Secret. Variables take precedence."""
+    region = re.search(r"\b[a-z]{2}-[a-z]+-\d\b", os.environ.get("PGBACKREST_REPO1_S3_ENDPOINT", ""))
+    lines = ["[global]", f"repo1-s3-region={region[0] if region else 'us-east-1'}"]
+    if ARCHIVE_CA.exists():
+        lines.append(f"repo1-storage-ca-file={ARCHIVE_CA}")
+    return "\n".join([*lines, ""])
+
+
 def check_version() -> None:
     """Exit unless the image and the data have the major version of the spec."""
     wanted = os.environ["MAJOR_VERSION"]
@@ -127,6 +138,7 @@ def start() -> None:
         stale.unlink(missing_ok=True)
     if DATA.exists():
         DATA.chmod(0o700)  # a restored volume may have got the permissions of fsGroup
+    (RUN / "pgbackrest.conf").write_text(archive_defaults())
     path = RUN / "patroni.yaml"
     path.write_text(json.dumps(configuration()))
     os.execvp("patroni", ["patroni", str(path)])  # noqa: S606, S607

@@ -30,7 +30,7 @@ FLUSH_ARCHIVE = (
 """A restore stops only at a commit after its time, so the archive needs one."""
 
 timeout_option = click.option(
-    "--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait; 0 does not wait."
+    "--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait."
 )
 role_option = click.option(
     "--superuser", "role", flag_value="postgres", default=APPLICATION, help="Connect as postgres instead of app."
@@ -86,7 +86,7 @@ def _create(scope: Scope, name: str, spec: Obj, repository: str) -> None:
 def _wait(scope: Scope, name: str, timeout_seconds: float) -> None:
     deadline = time.monotonic() + timeout_seconds
     shown = ""
-    while timeout_seconds:
+    while True:
         database = scope.get(DATABASES, name)
         status = database.get("status") or {}
         ready = get_condition(database, "Ready") or {}

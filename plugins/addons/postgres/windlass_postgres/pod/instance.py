@@ -98,9 +98,9 @@ def configuration() -> dict[str, Any]:
                 "ssl_ca_file": CA,
                 "ssl_cert_file": CERTIFICATE,
                 "ssl_key_file": KEY,
-                "archive_mode": "on",
-                "archive_command": os.environ.get("ARCHIVE_COMMAND", "true"),
-                "archive_timeout": "60s" if "ARCHIVE_COMMAND" in os.environ else "0",
+                "archive_mode": "on" if "ARCHIVE_COMMAND" in os.environ else "off",
+                "archive_command": os.environ.get("ARCHIVE_COMMAND", ""),
+                "archive_timeout": "60s",
             },
         },
     }

@@ -101,6 +101,7 @@ def public_modules():
         "windlass_dashboard",
         "windlass_diagnosis",
         "windlass_dns",
+        "windlass_images.public",
         "windlass_pools",
     }
 

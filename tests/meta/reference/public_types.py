@@ -25,7 +25,7 @@ MODULES = (
     "plugin.node_workers plugin.contexts plugin.hostfs.* windlass_hostlib.hostnet.* "
     "testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.replay "
-    "windlass_dashboard windlass_diagnosis windlass_hostlib.workers "
+    "windlass_dashboard windlass_diagnosis windlass_images.public windlass_hostlib.workers "
     "windlass_runtime.executor windlass_cluster.join_tokens windlass_cli.draining"
 )
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")

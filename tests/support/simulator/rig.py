@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import os
 import shlex
 import sysconfig
 import time
@@ -10,6 +11,7 @@ from contextlib import contextmanager, suppress
 
 from tests.support.addons import build_wheel
 from tests.support.environments import empty_environment, make_environment
+from tests.support.manual import Shell
 from tests.support.repository import ROOT
 from tests.support.simulator.clients import by_name, expect, get, request, retry
 from tests.support.simulator.world import at_once, simulated_world
@@ -37,10 +39,10 @@ class Rig:
         """A healthy machine, for commands and requests."""
         return next(machine for machine in self.machines if machine not in self.struck)
 
-    def apply(self, *manifests):
+    def apply(self, *manifests, options=()):
         path = self.world.shared / "manifests.json"
         path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests}))
-        self.operator.windlass("apply", "-f", path)
+        self.operator.windlass("apply", "-f", path, *options)
 
     @contextmanager
     def network_of(self, machine):
@@ -66,8 +68,8 @@ class Rig:
             first.windlass("plugins", "install", "--cluster", wheel, "--no-index", "--settle-seconds=0")
         at_once(self.machines, lambda machine: machine.sync())
 
-    def join(self):
-        lines = self.operator.windlass("token", "create", "--control-plane").splitlines()
+    def join(self, *, as_control_plane=True):
+        lines = self.operator.windlass("token", "create", *["--control-plane"] * as_control_plane).splitlines()
         [printed] = [line for line in lines if line.startswith("windlass join ")]
         machine = self._boot()
         machine.windlass(*shlex.split(printed)[1:], *self._node_options)
@@ -131,6 +133,11 @@ class Rig:
         script.write_text(f'#!/bin/sh\nexec {entrance} env --chdir="$PWD" {machine.python} -P -m windlass.cli "$@"\n')
         script.chmod(0o755)
         return script
+
+    def shell(self, folder, replacements):
+        """Return a shell for the manual's examples, whose `windlass` runs on the operator's machine."""
+        script = self.script_for(self.operator)
+        return Shell(os.environ | {"BASH_FUNC_windlass%%": f'() {{ {script} "$@"; }}'}, folder, replacements)
 
     def hold(self, report):
         """Wait until the file `hold` is deleted."""

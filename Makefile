@@ -21,6 +21,7 @@ PARTS ?= test-repetitions test-upgrades test-automation test-apps test-simulatio
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
+.PHONY: test-postgres
 .PHONY: test-automation test-apps test-simulation test-sequences test-accidents test-release-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
@@ -115,6 +116,9 @@ test-simulation: setup-long
 test-sequences: setup-long
 	@.ci/setup sequences
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_storage_servers.py tests/simulation/test_file_sequences.py $(ARGS)
+
+test-postgres: setup-long
+	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_postgres.py $(ARGS)
 
 test-accidents: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_accidents.py $(ARGS)

@@ -32,6 +32,7 @@ nav:
       - manifests/networks.md
       - manifests/ingress.md
       - manifests/dns.md
+      - manifests/postgres.md
       - manifests/gateway_api.md
       - manifests/ci.md
       - manifests/scheduling.md
@@ -135,4 +136,5 @@ nav:
           - decisions/0031-kept-layers.md
           - decisions/0032-host-firewall.md
           - decisions/0033-releases.md
+          - decisions/0035-postgres.md
       - reference/limits.md

@@ -64,6 +64,11 @@ MAIN_JOBS = [
         needs=["diagnosis"],
     ),
     main_job(
+        "postgres",
+        f"{INTEGRATION}/postgres/test_objects.py::test_a_database_gets_three_machines_and_its_data_outlasts_it",
+        needs=["diagnosis", "images"],
+    ),
+    main_job(
         "queues",
         f"{INTEGRATION}/queues/test_queues.py::test_preemption_stops_the_whole_gang_and_is_no_failure",
     ),

@@ -1,12 +1,10 @@
-"""The kind, the operator and the commands in a cluster whose pods are simulated."""
+"""The kind and the operator in a cluster whose pods are simulated."""
 
 import base64
-import os
 import ssl
 
 import pytest
 
-from tests.support.manual import Shell
 from tests.support.postgres import BACKUP, NAMES, database
 from tests.support.waiting import wait_until
 from windlass import ApiError
@@ -22,14 +20,6 @@ def idle_cluster(tmp_path_factory):
     with InProcessCluster(tmp_path_factory.mktemp("cluster"), options) as cluster:
         cluster.apply(database())
         yield cluster
-
-
-@pytest.fixture
-def shell(windlass_cluster, tmp_path):
-    (tmp_path / "plugins").mkdir()
-    (tmp_path / "plugins/postgres.py").write_text("from windlass_postgres.plugin import register_commands\n")
-    variables = {"KUBECONFIG": str(windlass_cluster.kubeconfig), "WINDLASS_PLUGINS_DIR": str(tmp_path / "plugins")}
-    return Shell(os.environ | variables, tmp_path, {})
 
 
 def names_of(cluster, resource):

@@ -219,7 +219,7 @@ def test_compose_gives_a_service_its_database(rig):
     service = {
         "image": "windlass.internal/default/windlass-postgres:17",
         "user": "999",
-        "command": ["sh", "-c", 'until psql "$$DATABASE_URL" -c "CREATE TABLE seen ()"; do sleep 1; done; sleep 1d'],
+        "command": ["sh", "-c", 'psql "$$DATABASE_URL" -c "CREATE TABLE seen ()"; sleep 1d'],
         "stop_grace_period": "1s",
         "x-windlass": {"database": "db"},
     }

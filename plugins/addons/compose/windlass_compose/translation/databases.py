@@ -1,10 +1,13 @@
 """The databases in `x-windlass.postgres`, which the extension `windlass-postgres` runs."""
 
 from windlass import Obj
+from windlass_compose.names import object_name
 from windlass_compose.translation.drafts import Draft, Project
 
 API_VERSION = "postgres.windlass.dev/v1"
 SCOPE_LABEL = "postgres.windlass.dev/scope"
+DEFAULT_IMAGE = "windlass-postgres:17"
+WAIT = "until pg_isready; do sleep 1; done"
 KEY = "x-windlass.postgres"
 
 
@@ -30,13 +33,25 @@ def database_manifests(project: Project) -> list[Obj]:
 
 
 def add_database(draft: Draft) -> None:
-    """Give a service `DATABASE_URL` and libpq's variables. Those of its own `environment` take precedence."""
+    """Let a service wait for its database, and give it the variables. Its own `environment` takes precedence."""
     name = draft.section("x-windlass").get("database")
     if not name:
         return
     if name not in databases_of(draft.project.model):
         draft.reject("x-windlass.database", f"the project has no database {name}; declare it in `{KEY}`")
-    draft.container["envFrom"] = [{"secretRef": {"name": f"{name}-postgres"}}, *draft.container.get("envFrom", ())]
+    variables = {"secretRef": {"name": f"{name}-postgres"}}
+    draft.container["envFrom"] = [variables, *draft.container.get("envFrom", ())]
+    spec = databases_of(draft.project.model).get(name)
+    image = spec.get("image") if isinstance(spec, dict) else None
+    # A migration would fail before a new database has started.
+    waiting = {
+        "name": object_name(f"{draft.name}-database-wait"),
+        "image": image or f"windlass.internal/{draft.project.namespace}/{DEFAULT_IMAGE}",
+        "command": ["sh", "-c", WAIT],
+        "envFrom": [variables],
+        "securityContext": {"runAsUser": 999, "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+    }
+    draft.pod.setdefault("initContainers", []).append(waiting)
 
 
 def database_peers(draft: Draft) -> list[Obj]:

@@ -4,6 +4,7 @@ import pytest
 
 from tests.support.compose import model_of
 from windlass_compose.translation import TranslationError, translate
+from windlass_postgres.manifests import default_image
 
 PROJECT = """
 x-windlass: {postgres: {db: %s}}
@@ -23,6 +24,8 @@ def test_a_service_gets_its_database_and_may_reach_it(tmp_path):
     (container,) = found["Deployment"]["spec"]["template"]["spec"]["containers"]
     database, _own = container["envFrom"]
     assert database == {"secretRef": {"name": "db-postgres"}}
+    (waiting,) = found["Deployment"]["spec"]["template"]["spec"]["initContainers"]
+    assert waiting["image"] == default_image(found["Postgres"]["metadata"]["namespace"])
     instances = {"podSelector": {"matchLabels": {"postgres.windlass.dev/scope": "db-postgres"}}}
     assert instances in found["NetworkPolicy"]["spec"]["egress"][0]["to"]
 

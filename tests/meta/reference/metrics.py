@@ -16,6 +16,7 @@ SECTIONS = {
         "plugins/apiserver/windlass_oidc/",
     ),
     "Manager": ("core/windlass/manager/", "plugins/scheduler/", "plugins/addons/backups/"),
+    "Manager, with windlass-postgres": ("plugins/addons/postgres/",),
     "Host agent": ("hostagent/",),
     "API client": ("core/windlass/client/",),
     "Certificates": ("core/windlass/serving/",),

@@ -29,9 +29,7 @@ FLUSH_ARCHIVE = (
 )
 """A restore stops only at a commit after its time, so the archive needs one."""
 
-timeout_option = click.option(
-    "--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait."
-)
+timeout_option = click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait.")
 role_option = click.option(
     "--superuser", "role", flag_value="postgres", default=APPLICATION, help="Connect as postgres instead of app."
 )

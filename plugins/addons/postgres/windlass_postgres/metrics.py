@@ -11,16 +11,6 @@ from windlass import Obj
 from windlass.clock import parse_rfc3339
 from windlass.objects import is_condition_true
 
-DESCRIPTIONS = {
-    "writable": "Whether a database accepts commits",
-    "instances": "The instances that a database should have",
-    "ready_instances": "The primary, and the standbys that follow it",
-    "lag_bytes": "The WAL that the furthest instance lacks",
-    "archive_failing": "Whether archiving or the last base backup fails",
-    "archive_waiting_bytes": "The WAL that is not archived yet",
-    "last_backup_timestamp_seconds": "When the last base backup ended, or 0",
-}
-
 
 def values_of(database: Obj) -> dict[str, float]:
     """Return the values of one database."""
@@ -52,15 +42,47 @@ class DatabaseMetrics(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """Return the metrics."""
-        families = {
-            name: GaugeMetricFamily(f"windlass_postgres_{name}", description, labels=("namespace", "postgres"))
-            for name, description in DESCRIPTIONS.items()
-        }
+        families = [
+            GaugeMetricFamily(
+                "windlass_postgres_writable", "Whether a database accepts commits", labels=("namespace", "postgres")
+            ),
+            GaugeMetricFamily(
+                "windlass_postgres_instances",
+                "The instances that a database should have",
+                labels=("namespace", "postgres"),
+            ),
+            GaugeMetricFamily(
+                "windlass_postgres_ready_instances",
+                "The primary, and the standbys that follow it",
+                labels=("namespace", "postgres"),
+            ),
+            GaugeMetricFamily(
+                "windlass_postgres_lag_bytes",
+                "The WAL that the furthest instance lacks",
+                labels=("namespace", "postgres"),
+            ),
+            GaugeMetricFamily(
+                "windlass_postgres_archive_failing",
+                "Whether archiving or the last base backup fails",
+                labels=("namespace", "postgres"),
+            ),
+            GaugeMetricFamily(
+                "windlass_postgres_archive_waiting_bytes",
+                "The WAL that is not archived yet",
+                labels=("namespace", "postgres"),
+            ),
+            GaugeMetricFamily(
+                "windlass_postgres_last_backup_timestamp_seconds",
+                "When the last base backup ended, or 0",
+                labels=("namespace", "postgres"),
+            ),
+        ]
+        by_name = {family.name.removeprefix("windlass_postgres_"): family for family in families}
         for database in self._databases():
             labels = (database["metadata"]["namespace"], database["metadata"]["name"])
             for name, value in values_of(database).items():
-                families[name].add_metric(labels, float(value))
-        return iter(families.values())
+                by_name[name].add_metric(labels, float(value))
+        return iter(families)
 
 
 @contextmanager

@@ -9,7 +9,7 @@ import pytest
 from tests.support.postgres import BACKUP, NAMES, PRIMARY, STALLED, STANDBY, observed
 from windlass.objects import apply_merge_patch
 from windlass_postgres.checks import examine
-from windlass_postgres.metrics import values_of
+from windlass_postgres.metrics import DatabaseMetrics, values_of
 from windlass_postgres.names import ARCHIVE_REPORT
 from windlass_postgres.status import hopeless_standbys, status_of
 
@@ -50,7 +50,9 @@ def test_a_failing_archive_is_reported_with_the_wal_that_waits():
     state.pods[NAMES.pod(0)]["metadata"]["annotations"][ARCHIVE_REPORT] = json.dumps(report)
     (problem,) = examine(reported(state), CLUSTER)
     assert (problem.reason, problem.evidence) == ("ArchiveFailing", ["permission denied", "WAL that waits: 32Mi"])
-    assert values_of(reported(state))["archive_failing"]
+    samples = {one.name: one.samples[0].value for one in DatabaseMetrics(lambda: [reported(state)]).collect()}
+    assert samples["windlass_postgres_archive_failing"] == 1
+    assert samples["windlass_postgres_archive_waiting_bytes"] == 32 << 20
 
 
 def test_a_stall_counts_from_its_start():

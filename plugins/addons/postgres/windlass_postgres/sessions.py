@@ -34,7 +34,8 @@ def run_in_primary(
 ) -> int:
     """Return the program's exit status. It gets a terminal if it has this process's streams, and they are one."""
     given = click.get_current_context().params
-    options = [f"--{key.replace('_', '-')}={given[key]}" for key in ("kubeconfig", "context", "data_dir") if given[key]]
+    options = [f"--data-dir={given['data_dir'].root}"]
+    options += [f"--{key}={given[key]}" for key in ("kubeconfig", "context") if given[key]]
     if stdin is None and stdout is None and sys.stdin.isatty() and sys.stdout.isatty():
         options.append("--tty")
     if stdin != subprocess.DEVNULL:

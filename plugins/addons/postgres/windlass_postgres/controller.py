@@ -5,8 +5,20 @@ from contextlib import suppress
 from dataclasses import replace
 
 from windlass import AlreadyExistsError, NotFoundError, Obj, Resource
-from windlass.apis import resources
-from windlass.apis.resources import ENDPOINTS, NODES, PERSISTENTVOLUMECLAIMS, PODS, SECRETS, STATEFULSETS
+from windlass.apis.resources import (
+    CONFIGMAPS,
+    ENDPOINTS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PODDISRUPTIONBUDGETS,
+    PODS,
+    ROLEBINDINGS,
+    ROLES,
+    SECRETS,
+    SERVICEACCOUNTS,
+    SERVICES,
+    STATEFULSETS,
+)
 from windlass.client import Client
 from windlass.objects import labels_of
 from windlass.operators import Handling, Operator, TemporaryError
@@ -21,12 +33,12 @@ from windlass_postgres.status import hopeless_standbys, status_of
 SYNC_SECONDS = 3
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 OWNED = (
-    resources.CONFIGMAPS,
-    resources.PODDISRUPTIONBUDGETS,
-    resources.ROLEBINDINGS,
-    resources.ROLES,
-    resources.SERVICEACCOUNTS,
-    resources.SERVICES,
+    CONFIGMAPS,
+    PODDISRUPTIONBUDGETS,
+    ROLEBINDINGS,
+    ROLES,
+    SERVICEACCOUNTS,
+    SERVICES,
     SECRETS,
     STATEFULSETS,
 )

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import IO
 
 import click
+from click.core import ParameterSource
 
 from windlass import WindlassError
 from windlass.apis.resources import ENDPOINTS
@@ -33,9 +34,11 @@ def run_in_primary(
     stdout: IO[bytes] | int | None = None,
 ) -> int:
     """Return the program's exit status. It gets a terminal if it has this process's streams, and they are one."""
-    given = click.get_current_context().params
-    options = [f"--data-dir={given['data_dir'].root}"]
-    options += [f"--{key}={given[key]}" for key in ("kubeconfig", "context") if given[key]]
+    context = click.get_current_context()
+    given = context.params
+    options = [f"--{key}={given[key]}" for key in ("kubeconfig", "context") if given[key]]
+    if context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE:
+        options.append(f"--data-dir={given['data_dir'].root}")
     if stdin is None and stdout is None and sys.stdin.isatty() and sys.stdout.isatty():
         options.append("--tty")
     if stdin != subprocess.DEVNULL:

@@ -31,6 +31,8 @@ def rig(tmp_path_factory):
     with simulated_rig(tmp_path_factory.mktemp("postgres")) as rig:
         rig.start(["postgres"], from_wheels=True)
         push_image(rig)
+        options = (f"--password-file={rig.world.password}", "--no-schedule")
+        rig.operator.windlass("volumes", "repository", "add", "main", rig.world.repository, *options)
         yield rig
         rig.print_state()
 
@@ -160,8 +162,6 @@ def test_a_deleted_database_keeps_its_data(rig):
 
 def test_a_restore_has_exactly_the_rows_of_its_time(rig):
     machine = rig.operator
-    options = (f"--password-file={rig.world.password}", "--no-schedule")
-    machine.windlass("volumes", "repository", "add", "main", rig.world.repository, *options)
     machine.windlass("postgres", "archive", "shop", "main")
     database = Database(rig, "shop")
     wait_for_backup(database)
@@ -169,7 +169,7 @@ def test_a_restore_has_exactly_the_rows_of_its_time(rig):
         time.sleep(3)
     rows = database.stored()
     moment = datetime.now().astimezone().isoformat()
-    database.query("DELETE FROM writes WHERE number % 2 = 0; INSERT INTO writes VALUES (1)")
+    database.query(f"DELETE FROM writes WHERE number % 2 = 0; INSERT INTO writes VALUES ({time.time_ns()})")
     machine.windlass("postgres", "restore", "shop", "past", f"--to-time={moment}", "--instances=2")
     past = Database(rig, "past")
     assert past.stored() == rows != database.stored()
@@ -193,7 +193,7 @@ def test_a_drill_has_the_last_archived_commit_and_writes_nothing(rig):
     wait_for_backup(database)
     rig.operator.windlass("volumes", "backup", f"data-{database.status()['primary']}")
     retry(lambda: expect(get(rig.operator, REPOSITORY)["status"].get("lastClusterBackupTime"), "no backup of objects"))
-    database.query("INSERT INTO writes VALUES (2)")
+    database.query(f"INSERT INTO writes VALUES ({time.time_ns()})")
     rows = database.stored()
     rig.operator.windlass("exec", database.status()["primary"], "--", "pgbackrest", "check")
     rig.operator.windlass("postgres", "delete", "shop")
@@ -205,6 +205,7 @@ def test_a_drill_has_the_last_archived_commit_and_writes_nothing(rig):
 
     before = archive()
     machine = rig.world.new_machine("elsewhere")
+    machine.python = rig.operator.python
     options = (f"--password-file={rig.world.password}", "--drill", "--", f"--node-ip={machine.host.address}")
     machine.windlass("volumes", "restore-cluster", rig.world.repository, *options)
     retry(lambda: expect(get(machine, f"{DATABASES}/shop")["status"].get("primary"), "the drill has no primary"))

@@ -46,7 +46,14 @@ def _restart_alone(restore: Restore, database: Obj) -> None:
     # The archive goes on to the last minute. One that was failing may end before the backup of the volume.
     uses_archive = bool(spec.get("backup") and archive.get("lastBackupTime") and not archive.get("error"))
     kept_claim = None if uses_archive else names.claim(ordinal)
-    restore.remove_all(PERSISTENTVOLUMECLAIMS, lambda claim: belongs(claim) and claim["metadata"]["name"] != kept_claim)
+
+    def is_unused(claim: ObjView) -> bool:
+        name = claim["metadata"]["name"]
+        return belongs(claim) and names.is_claim(name) and name != kept_claim
+
+    for claim in restore.remove_all(PERSISTENTVOLUMECLAIMS, is_unused):
+        # The claims were planned before the rules.
+        restore.notes[:] = [note for note in restore.notes if f" claim {claim} " not in note]
     restore.remove_all(ENDPOINTS, belongs)
     restore.remove_all(ENDPOINTSLICES, belongs)
     if uses_archive:

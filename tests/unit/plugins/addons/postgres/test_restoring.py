@@ -45,9 +45,11 @@ def test_an_earlier_lease_never_comes_back(present, expected):
 @pytest.mark.parametrize("options", [{}, {"backup": dict(BACKUP), "archive": ARCHIVED | {"error": "full"}}])
 def test_without_a_working_archive_the_primary_s_volume_is_restored(options):
     restore = restore_of(objects(**options), None)
+    restore.notes += [f"fill claim default/{NAMES.claim(ordinal)} from its backup" for ordinal in range(3)]
     restoring.forget_machines(restore)
     (stateful_set,) = restore.objects.of(STATEFULSETS)
     assert claims_of(restore) == [NAMES.claim(2), "uploads"]
+    assert [note.split()[2] for note in restore.notes[:-1]] == [f"default/{NAMES.claim(2)}"]
     assert (stateful_set["spec"]["ordinals"], stateful_set["spec"]["replicas"]) == ({"start": 2}, 1)
     assert not restore.objects.of(ENDPOINTS)
     assert "set `spec.instances` to 3 again" in restore.warnings[0]

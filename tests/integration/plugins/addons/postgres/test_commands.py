@@ -1,0 +1,73 @@
+"""`windlass postgres` against an API server. tests/simulation/test_postgres.py has the commands that need a database."""
+
+import base64
+import os
+
+import pytest
+from click.testing import CliRunner
+
+from tests.support.postgres import NAMES, database
+from windlass_postgres import commands, images, plugin
+from windlass_postgres.repositories import namespace_secret
+
+pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
+CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+
+
+@pytest.fixture
+def postgres(windlass_cluster, monkeypatch):
+    monkeypatch.setattr("windlass.cli.questions.CONTROLLING_TERMINAL", os.devnull)
+    monkeypatch.setenv("KUBECONFIG", str(windlass_cluster.kubeconfig))
+    return lambda line: CliRunner().invoke(commands.postgres, line, catch_exceptions=False)
+
+
+def test_only_a_valid_database_costs_a_build(postgres, windlass_cluster, monkeypatch):
+    builds = []
+
+    async def push_dockerfile(_client, namespace, name, directory, **_options):
+        builds.append((namespace, name, (directory / "Dockerfile").is_file()))
+
+    monkeypatch.setattr(images, "push_dockerfile", push_dockerfile)
+    assert "spec.size" in postgres("create shop --size 10").stderr
+    assert not builds
+    assert "is not ready yet" in postgres("create shop --timeout 0.1").stderr
+    assert builds == [("default", "windlass-postgres:17", True)]
+    assert windlass_cluster.get("postgreses", "shop")["spec"]["instances"] == 3
+
+
+def test_data_is_deleted_only_after_a_yes_and_a_copy_of_a_claim_never(postgres, windlass_cluster):
+    cluster = windlass_cluster
+    metadata = {"name": "data-copy", "labels": NAMES.labels}
+    cluster.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": CLAIM})
+    cluster.apply(database(instances=1))
+    cluster.wait_for("persistentvolumeclaims", NAMES.claim(0))
+
+    def kept():
+        claims = cluster.list("persistentvolumeclaims")
+        return sorted(one["metadata"]["name"] for one in claims if "deletionTimestamp" not in one["metadata"])
+
+    assert postgres("delete shop --delete-data").exit_code == 1
+    assert postgres("delete shop").exit_code == 0
+    assert kept() == ["data-copy", NAMES.claim(0)]
+    assert postgres("delete shop --delete-data --yes").exit_code == 0
+    assert kept() == ["data-copy"]
+    assert "not found" in postgres("delete shop --delete-data --yes").stderr
+
+
+def test_a_restore_that_cannot_work_creates_nothing(postgres, windlass_cluster):
+    for line, message in (
+        ("restore shop past --to-time 2020-01-09T10:00", "add a time zone"),
+        ("restore shop past --to-time 9999-01-09T10:00Z", "in the future"),
+        ("restore shop past --to-time yesterday", "use a time such as"),
+        ("restore shop shop", "another name"),
+        ("restore shop past", "--repository"),
+    ):
+        assert message in postgres(line).stderr
+    assert not windlass_cluster.list("postgreses")
+
+
+def test_a_namespace_never_gets_the_repository_s_password():
+    data = {"password": base64.b64encode(b"secret\n").decode(), "AWS_ACCESS_KEY_ID": "aWQ=", "ssh-key": "a2V5"}
+    first, second = (namespace_secret(data, namespace) for namespace in ("a", "b"))
+    assert set(first) == {"password", "AWS_ACCESS_KEY_ID"}
+    assert len({first["password"], second["password"], data["password"]}) == 3

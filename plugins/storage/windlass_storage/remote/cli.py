@@ -13,10 +13,10 @@ import click
 from windlass import Obj, VolumeDriverError, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMES, STORAGECLASSES
 from windlass.client import Client
-from windlass.commands import Columns, Seconds, plugin_options
+from windlass.commands import Columns, DataDir, Seconds, plugin_options
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME
 from windlass_kinds.objects.volumes import is_default_class
-from windlass_storage.remote import classes, credentials
+from windlass_storage.remote import classes, credentials, providers
 from windlass_storage.remote.node_checks import NodeChecks, nodes_to_check, trial_secret
 from windlass_storage.remote.share import LOCATION, PROVISIONER, Share, parse_address
 
@@ -53,11 +53,12 @@ storage = click.Group("storage", help="Keep volumes on NFS, a shared directory o
 @click.option("--skip-node", multiple=True, metavar="NODE", help="Do not check from this node. Repeatable.")
 @click.option("--timeout", type=Seconds(), default="2m", show_default=True, help="Time limit for each check.")
 @plugin_options(PLUGIN)
-async def add(client: Client, name: str, address: str, **flags: Any) -> None:
+async def add(client: Client, data_dir: DataDir, name: str, address: str, **flags: Any) -> None:
     """Check a storage service from every node, and create a StorageClass for it.
 
     ADDRESS is nfs://HOST/EXPORT, a directory that every node has mounted, s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or
-    webdavs://USER@HOST/PATH. S3, SFTP and WebDAV are for files, not databases.
+    webdavs://USER@HOST/PATH. With the extension windlass-garage, cluster:// keeps three copies on the nodes, over S3.
+    S3, SFTP and WebDAV are for files, not databases.
 
     Each node tries the operations that volumes need. A server that fails one is rejected, with the setting to change.
 
@@ -67,23 +68,29 @@ async def add(client: Client, name: str, address: str, **flags: Any) -> None:
     if not NAME.fullmatch(name):
         raise click.BadParameter("use up to 63 lowercase letters, digits and dashes", param_hint="NAME")
     try:
-        parsed = parse_address(address)
+        uses_rclone = providers.is_provided(address) or parse_address(address).uses_rclone
     except VolumeDriverError as error:
         raise click.BadParameter(str(error), param_hint="ADDRESS") from error
     await classes.finish_replacement(client, name)
     existing = await classes.find_class(client, name)
+    if existing is not None:
+        providers.check_unchanged(existing, address)
+    annotations = {}
+    if providers.is_provided(address):
+        annotations[providers.PROVIDED_AT] = address
+        address, flags = await providers.provide(providers.find_provider(client, data_dir, address), name, flags)
     if existing is None:
-        await _create(client, name, address, flags)
+        await _create(client, name, address, flags, annotations)
     else:
         await _update(client, existing, address, flags)
     if flags["default"]:
         await classes.make_default(client, name)
         click.echo(f"{name} is the default for new claims")
-    if parsed.uses_rclone:
+    if uses_rclone:
         click.echo(FILES_ONLY)
 
 
-async def _create(client: Client, name: str, url: str, flags: Mapping[str, Any]) -> None:
+async def _create(client: Client, name: str, url: str, flags: Mapping[str, Any], annotations: Obj) -> None:
     address = parse_address(url)
     # A Secret that outlived its class may be for another server.
     secret = credentials.gather(address, flags, {})
@@ -93,7 +100,9 @@ async def _create(client: Client, name: str, url: str, flags: Mapping[str, Any])
     await _check_from_nodes(client, share, secret, flags, _check_new)
     if address.uses_rclone:
         await classes.write_credentials(client, name, secret)
-    await client.create(STORAGECLASSES, classes.new_class(name, share, flags["reclaim_policy"] or "Delete"))
+    storage_class = classes.new_class(name, share, flags["reclaim_policy"] or "Delete")
+    storage_class["metadata"]["annotations"] = annotations
+    await client.create(STORAGECLASSES, storage_class)
     click.echo(f"StorageClass {name} created")
 
 
@@ -219,7 +228,7 @@ async def list_storage(client: Client) -> None:
     rows = [("NAME", "ADDRESS", "DEFAULT", "RECLAIM POLICY", "VOLUMES")]
     for name, found in (await classes.all_classes(client)).items():
         if found["provisioner"] == PROVISIONER:
-            url = (found.get("parameters") or {}).get("url", "<none>")
+            url = providers.provided_at(found) or (found.get("parameters") or {}).get("url", "<none>")
             default = "yes" if is_default_class(found) else "no"
             rows.append((name, url, default, found["reclaimPolicy"], str(volumes[name])))
     click.echo("\n".join(Columns().align(rows)))
@@ -228,7 +237,7 @@ async def list_storage(client: Client) -> None:
 @storage.command()
 @click.argument("name")
 @plugin_options(PLUGIN)
-async def remove(client: Client, name: str) -> None:
+async def remove(client: Client, data_dir: DataDir, name: str) -> None:
     """Remove an unused StorageClass and its credentials. Nothing is deleted in the service."""
     await classes.finish_replacement(client, name)
     found = await classes.find_class(client, name)
@@ -237,6 +246,8 @@ async def remove(client: Client, name: str) -> None:
     users = await classes.users_of(client, name)
     if users:
         raise WindlassError(f"storage {name} is in use; first move or delete {', '.join(users)}")
+    if providers.provided_at(found):
+        await providers.find_provider(client, data_dir, providers.provided_at(found)).release(name)
     await classes.delete_credentials(client, name)
     await client.delete(STORAGECLASSES, name, uid=found["metadata"]["uid"])
     click.echo(f"StorageClass {name} removed; nothing was deleted in the service")

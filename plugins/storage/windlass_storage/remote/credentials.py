@@ -46,7 +46,7 @@ def gather(
             raise click.UsageError(f"--{flag.replace('_', '-')} applies only to {', '.join(schemes)}")
     if not address.uses_rclone:
         return {}
-    found = {**stored, **dict(map(_backend_option, flags["option"]))}
+    found = {**stored, **dict(map(backend_option, flags["option"]))}
     password = "pass"  # noqa: S105 - the option's name
     if address.scheme == "s3":
         password = "secret_access_key"  # noqa: S105 - the option's name
@@ -67,7 +67,8 @@ def gather(
     return found
 
 
-def _backend_option(option: str) -> tuple[str, str]:
+def backend_option(option: str) -> tuple[str, str]:
+    """Return the key and the value of an --option. Raises click.UsageError."""
     key, separator, value = option.partition("=")
     if not separator or not re.fullmatch(r"[a-z][a-z0-9_]*", key):
         raise click.UsageError("--option: expected KEY=VALUE, such as region=eu-west-1")

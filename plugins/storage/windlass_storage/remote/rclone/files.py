@@ -52,6 +52,8 @@ def remote_environment(directory: Path, address: Address, secret: Mapping[str, s
     """Return the variables that define rclone's remote `share`. The files that they name are written to `directory`."""
     options = _options(directory, address, secret)
     variables = {f"RCLONE_CONFIG_SHARE_{key.upper()}": value for key, value in options.items()}
+    if "timeout" in options:  # it is no option of a backend
+        variables["RCLONE_TIMEOUT"] = variables["RCLONE_CONTIMEOUT"] = options["timeout"]
     return {"RCLONE_CONFIG": os.devnull, **variables}
 
 

@@ -60,20 +60,21 @@ def stop_signal() -> asyncio.Event:
     return stop
 
 
-async def every(*coroutines: Coroutine[Any, Any, Any]) -> None:
-    """Run all to completion, then raise the first error.
+async def every(*coroutines: Coroutine[Any, Any, Any]) -> list[Any]:
+    """Run all to completion, then raise the first error or return the results in order.
 
     Unlike in a TaskGroup, a failure does not cancel the others.
     """
     if len(coroutines) == 1:
-        await coroutines[0]
-        return
-    for result in await asyncio.gather(*coroutines, return_exceptions=True):
+        return [await coroutines[0]]
+    results = await asyncio.gather(*coroutines, return_exceptions=True)
+    for result in results:
         if isinstance(result, BaseException):
             try:
                 raise result
             finally:
-                del result
+                del result, results
+    return results
 
 
 async def shielded[T](work: Coroutine[Any, Any, T]) -> T:

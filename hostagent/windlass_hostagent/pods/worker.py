@@ -638,7 +638,7 @@ class PodWorker:
         status = with_awaited_uploads(status, pod, self._awaited_uploads, now)
         return with_device_health(status, pod, self._context.devices)
 
-    async def _reporting_readiness(self, stopping: Coroutine[Any, Any, None]) -> None:
+    async def _reporting_readiness(self, stopping: Coroutine[Any, Any, object]) -> None:
         """Await the stop of containers, which can take long.
 
         A pod that fails its probe meanwhile must get no more traffic.

@@ -56,6 +56,11 @@ async def test_every_continues_when_one_fails():
     assert done == ["a", "b"]
 
 
+@pytest.mark.parametrize("values", [[], [1], [1, 2]])
+async def test_every_returns_the_results_in_order(values):
+    assert await every(*(asyncio.sleep(0, value) for value in values)) == values
+
+
 async def test_shielded_work_finishes_before_the_cancellation():
     gate, made = asyncio.Event(), []
 

@@ -7,6 +7,8 @@ without power loses what it has not synced to its disk.
 Every workload has a writer on each machine. The script prints the longest pause of the healthy machines' writers, and
 exits with 1 if it exceeds a bound or an acknowledged write is lost. It needs root, loop devices, busybox, restic and
 ZooKeeper's packages. A workload's file in `machine_losses/workloads` lists what else it needs.
+
+The machines' disks are files in TMPDIR. Set that to a tmpfs, or each machine's syncs wait for those of the others.
 """
 
 import argparse

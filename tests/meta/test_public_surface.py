@@ -17,7 +17,14 @@ from windlass.plugin.isolation.contracts import KINDS
 from windlass.plugin.loading.contract import COMPLETE_DRIVERS
 
 ROOT = Path(__file__).parents[2]
-DESCRIBED_IN_GUIDES = {"windlass_dns", "windlass_notify", "windlass_pools", "windlass_postgres", "windlass_run"}
+DESCRIBED_IN_GUIDES = {
+    "windlass_dns",
+    "windlass_garage",
+    "windlass_notify",
+    "windlass_pools",
+    "windlass_postgres",
+    "windlass_run",
+}
 """The reference has no entries for the names of these add-ons."""
 RECORDED = json.loads(public_surface.RECORD.read_text())
 

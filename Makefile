@@ -17,12 +17,12 @@ test test-% run-tests: export TMPDIR := /var/tmp
 endif
 
 REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour compose-sequences nodes csi devices claims)
-PARTS ?= test-repetitions test-upgrades test-automation test-apps test-simulation test-sequences test-accidents test-release-sequences $(REFERENCE_PARTS) test-vm
+PARTS ?= test-repetitions test-upgrades test-automation test-apps test-simulation test-sequences test-replicated-files test-accidents test-release-sequences $(REFERENCE_PARTS) test-vm
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
 .PHONY: test-postgres
-.PHONY: test-automation test-apps test-simulation test-sequences test-accidents test-release-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
+.PHONY: test-automation test-apps test-simulation test-sequences test-replicated-files test-accidents test-release-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
@@ -119,6 +119,10 @@ test-sequences: setup-long
 
 test-postgres: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_postgres.py $(ARGS)
+
+test-replicated-files: setup-long
+	@.ci/setup sequences
+	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_replicated_files.py $(ARGS)
 
 test-accidents: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_accidents.py $(ARGS)

@@ -29,6 +29,7 @@ nav:
       - manifests/releases.md
       - manifests/images.md
       - manifests/storage.md
+      - manifests/replicated_files.md
       - manifests/networks.md
       - manifests/ingress.md
       - manifests/dns.md
@@ -136,5 +137,6 @@ nav:
           - decisions/0031-kept-layers.md
           - decisions/0032-host-firewall.md
           - decisions/0033-releases.md
+          - decisions/0034-replicated-files.md
           - decisions/0035-postgres.md
       - reference/limits.md

@@ -30,7 +30,7 @@ jobs:
       - name: Install the published ones into an empty environment
         run: |
           python -m venv "$RUNNER_TEMP/venv"
-          "$RUNNER_TEMP/venv/bin/pip" install --constraint constraints.txt dist/{orchestrator,dns,notify,pools,postgres}/*.whl
+          "$RUNNER_TEMP/venv/bin/pip" install --constraint constraints.txt dist/{orchestrator,dns,garage,notify,pools,postgres}/*.whl
           "$RUNNER_TEMP/venv/bin/windlass" plugins check
       - name: Compare the tag with the version
         if: github.event_name == 'release'
@@ -54,7 +54,7 @@ jobs:
     strategy:
       max-parallel: 1 # the extensions depend on the first one
       matrix:
-        project: [orchestrator, dns, notify, pools, postgres]
+        project: [orchestrator, dns, garage, notify, pools, postgres]
     environment: pypi-${{ matrix.project }}
     permissions:
       id-token: write # for trusted publishing, which needs no stored token

@@ -127,6 +127,7 @@ def test_every_manifest_passes_a_dry_run(windlass_cluster_factory, monkeypatch):
         plugins=[
             import_module("windlass_scripts.plugin"),
             import_module("windlass_dns.plugin"),
+            import_module("windlass_garage.plugin"),
             import_module("windlass_pools.plugin"),
             import_module("windlass_postgres.plugin"),
         ],

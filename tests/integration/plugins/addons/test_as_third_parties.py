@@ -43,6 +43,11 @@ MAIN_JOBS = [
         needs=["diagnosis"],
     ),
     main_job(
+        "garage",
+        f"{INTEGRATION}/garage/test_operators.py::test_a_lost_machine_is_replaced_and_the_others_are_kept_meanwhile",
+        needs=["diagnosis", "images"],
+    ),
+    main_job(
         "history",
         f"{INTEGRATION}/history/test_records.py::test_pages_have_each_pod_once_and_filters_combine",
         needs=["images"],  # for the tests' control plane

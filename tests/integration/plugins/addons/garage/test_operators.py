@@ -25,7 +25,7 @@ def create_bucket(cluster, namespace="default", **spec):
 
 def delete_bucket(cluster):
     cluster.delete("buckets", "media")
-    cluster.wait_for_deletion("secrets", "media-bucket")
+    cluster.wait_for("secrets", "media-bucket", lambda secret: not secret)
 
 
 def test_a_lost_machine_is_replaced_and_the_others_are_kept_meanwhile(cluster, garage):
@@ -36,7 +36,7 @@ def test_a_lost_machine_is_replaced_and_the_others_are_kept_meanwhile(cluster, g
         cluster.delete("nodes", "node1")
     cluster.stop_node("node3")
     cluster.delete("nodes", "node3")
-    cluster.add_node("node4")
+    cluster.add_node({"name": "node4"})
     wait_for_states(cluster, node1="Complete", node2="Complete", node3="Removed", node4="CatchingUp")
     wait_for_states(cluster, node1="Complete", node2="Complete", node4="Complete")
     assert (garage.version, garage.repairs) == (2, 3)
@@ -64,7 +64,9 @@ def test_a_bucket_has_its_own_key_and_its_objects_outlive_it(cluster, garage):
 def test_no_bucket_grows_while_a_disk_is_nearly_full(cluster, garage):
     bucket = garage.buckets[create_bucket(cluster)["BUCKET_NAME"]]
     for garage.free_bytes, quota in ((14, 0), (15, None)):
-        cluster.wait_for("buckets", "media", lambda found, quota=quota: found["status"]["applied"].endswith(f"/{quota}"))
+        cluster.wait_for(
+            "buckets", "media", lambda found, quota=quota: found["status"]["applied"].endswith(f"/{quota}")
+        )
         assert bucket["quota"] == quota
 
 

@@ -17,6 +17,7 @@ TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "traefik": ((bool,), "true or false"),
     "host_path": ((bool,), "true or false"),
     "storage": ((str,), "node, claim, copy or writable-copy"),
+    "shared": ((bool,), "true or false"),
     "size": ((str,), "a quantity such as 10Gi"),
     "storage_class": ((str,), "the name of a StorageClass"),
 }

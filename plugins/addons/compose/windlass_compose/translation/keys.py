@@ -177,7 +177,7 @@ KEYS: dict[str, Rule] = {
     "networks.driver": _ignored("all pods are on the cluster's network", "bridge", "overlay"),
     "networks.ipam": NO_FIXED_ADDRESS,
     **_each("networks", "driver_opts enable_ipv4 enable_ipv6 attachable labels", _ignored("remove it")),
-    **_each("volumes", "name external x-windlass x-windlass.size x-windlass.storage_class", OBEYED),
+    **_each("volumes", "name external x-windlass x-windlass.shared x-windlass.size x-windlass.storage_class", OBEYED),
     "volumes.driver": _rejected("name a StorageClass in `x-windlass.storage_class`", "local"),
     "volumes.driver_opts": _obeyed("bind, nfs or tmpfs"),
     "volumes.labels": _obeyed("on a Docker node"),

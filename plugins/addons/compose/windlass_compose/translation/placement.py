@@ -12,7 +12,7 @@ from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import HOST_CLAIM, Kind, Storage
 from windlass_compose.translation.network.ports import has_private_port
 from windlass_compose.translation.storage.identity import is_own
-from windlass_compose.translation.storage.volumes import claim
+from windlass_compose.translation.storage.volumes import claim, is_shared_claim
 from windlass_kinds.objects.local_storage import NEEDS_LOCAL
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -165,6 +165,7 @@ def _stay_on(draft: Draft, node: str) -> None:
 def _local_claims(draft: Draft) -> set[str]:
     sources = (volume.get("persistentVolumeClaim") for volume in draft.pod.get("volumes", ()))
     mounted = {source["claimName"] for source in sources if source}
+    mounted = {name for name in mounted if not is_shared_claim(draft.project, name)}
     return {name for name in mounted if name in draft.project.claims or _was_created_by(draft.project, name)}
 
 

@@ -102,7 +102,7 @@ networks:
   inner: {internal: true}
   outer: {external: true, name: proxy}
 volumes:
-  data: {name: mine, x-windlass: {size: 5Gi, storage_class: fixed}}
+  data: {name: mine, x-windlass: {size: 5Gi, storage_class: fixed, shared: true}}
   outside: {external: true}
   nfs: {driver_opts: {type: nfs, o: addr=192.0.2.2, device: ":/export"}}
 secrets: {file: {file: ./file}, variable: {environment: VALUE}, outside: {external: true, name: kept}}

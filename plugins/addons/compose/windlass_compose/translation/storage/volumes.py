@@ -31,7 +31,7 @@ def claim(project: Project, name: str, settings: Obj | None = None) -> Obj:
     """Add a claim to the project, and return the volume source that uses it. `settings` is a volume's `x-windlass`."""
     settings = settings or {}
     spec: Obj = {
-        "accessModes": ["ReadWriteOnce"],
+        "accessModes": ["ReadWriteMany" if settings.get("shared") else "ReadWriteOnce"],
         "resources": {"requests": {"storage": settings.get("size", DEFAULT_SIZE)}},
     }
     if "storage_class" in settings:
@@ -40,6 +40,11 @@ def claim(project: Project, name: str, settings: Obj | None = None) -> Obj:
     manifest["metadata"]["labels"] = {**project.labels, VOLUME_LABEL: "true"}
     project.claims.setdefault(name, manifest)
     return {"persistentVolumeClaim": {"claimName": name}}
+
+
+def is_shared_claim(project: Project, name: str) -> bool:
+    """Return whether the project declares that the pods of several nodes may write to a claim at once."""
+    return name in project.claims and "ReadWriteMany" in project.claims[name]["spec"]["accessModes"]
 
 
 def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
@@ -53,7 +58,8 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
     if "hostPath" in source or (use.get("bind") or {}).get("selinux") == "Z":  # a claim is shared by default
         request_label(draft, use, mount)
-    if not read_only and "emptyDir" not in source:
+    is_shared = is_shared_claim(draft.project, source.get("persistentVolumeClaim", {}).get("claimName", ""))
+    if not read_only and "emptyDir" not in source and not is_shared:
         draft.writes = True
     if "persistentVolumeClaim" in source and not options.get("nocopy"):
         filled = {*draft.annotations.get(FILL_VOLUMES, "").split(), mount["name"]}
@@ -124,6 +130,8 @@ def _named(draft: Draft, key: str) -> Obj:
         int_value(settings.get("size", DEFAULT_SIZE))
     except ValueError:
         project.reject(f"volumes.{key}.x-windlass.size", "use a quantity such as 10Gi")
+    if settings.get("shared") and "storage_class" not in settings:
+        project.reject(f"volumes.{key}.x-windlass.shared", "also set `storage_class` to a class in remote storage")
     source = claim(project, name, settings)
     request_named(project, name, key)
     return source

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.objects import from_bytes, get_condition
 from windlass_diagnosis import Check, Problem
 from windlass_postgres.names import DATABASES, Names
@@ -28,7 +28,7 @@ def examine(database: Obj, cluster: Any) -> Iterator[Problem]:
     yield from _of_archive(database, cluster)
 
 
-def _of_instances(database: Obj, ready: Obj, severity: Any) -> Iterator[Problem]:
+def _of_instances(database: Obj, ready: ObjView, severity: Any) -> Iterator[Problem]:
     status = database["status"]
     scope = Names.of(database).scope
     instances = status.get("instances") or []

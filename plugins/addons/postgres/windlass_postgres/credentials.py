@@ -24,7 +24,17 @@ def server_secret(names: Names, now: datetime) -> Obj:
     common = x509.CertificateBuilder(
         issuer_name=issuer, not_valid_before=now - timedelta(days=1), not_valid_after=now + VALIDITY
     )
-    signs_certificates = x509.KeyUsage(*[False] * 5, True, True, False, False)
+    signs_certificates = x509.KeyUsage(
+        digital_signature=False,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=True,
+        crl_sign=True,
+        encipher_only=False,
+        decipher_only=False,
+    )
     authority = (
         common.subject_name(issuer)
         .serial_number(x509.random_serial_number())

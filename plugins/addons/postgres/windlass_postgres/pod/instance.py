@@ -83,7 +83,8 @@ def configuration() -> dict[str, Any]:
                 "superuser": {"username": "postgres", **login},
                 "replication": {"username": "replicator", **login},
             },
-            "basebackup": {"checkpoint": "fast"},
+            # With a slot, pg_basebackup would confirm waiting commits, although its copy is not usable yet.
+            "basebackup": ["no-slot", {"checkpoint": "fast"}],
             "pg_ident": ["instances instance postgres", "instances instance replicator"],
             "pg_hba": [
                 "local all all trust",

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from windlass_postgres.manifests import scripts
-from windlass_postgres.pod import load_dump
+from windlass_postgres.pod import instance, load_dump
 from windlass_postgres.pod.archive import DAY_SECONDS, due_backup
 
 DUMP = b"--\n-- PostgreSQL database dump\n--\n" + b"INSERT INTO t VALUES (1);\n" * 500
@@ -18,6 +18,12 @@ COMPLETE = DUMP + b"--\n-- PostgreSQL database dump complete\n--\n"
 @pytest.mark.parametrize("name", scripts())
 def test_an_older_python_can_read_a_script(name):
     assert ast.parse(scripts()[name], feature_version=(3, 11)).body
+
+
+def test_an_unfinished_copy_cannot_confirm_a_commit(monkeypatch):
+    for name in ("POD_IP", "POD_NAME", "SCOPE", "NAMESPACE"):
+        monkeypatch.setenv(name, "x")
+    assert "no-slot" in instance.configuration()["postgresql"]["basebackup"]
 
 
 @pytest.fixture

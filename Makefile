@@ -122,7 +122,7 @@ test-postgres: setup-long
 
 test-replicated-files: setup-long
 	@.ci/setup sequences
-	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_replicated_files.py $(ARGS)
+	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_replicated_files.py tests/simulation/test_machine_loss_guide.py $(ARGS)
 
 test-accidents: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_accidents.py $(ARGS)

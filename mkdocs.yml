@@ -62,6 +62,7 @@ nav:
       - operate/pools.md
       - operate/offline.md
       - operate/high_availability.md
+      - operate/machine_loss.md
       - operate/monitoring.md
       - operate/history.md
       - operate/backups.md

@@ -2,6 +2,7 @@
 
 import base64
 import datetime as dt
+from ipaddress import ip_address
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
@@ -19,6 +20,7 @@ def make_secret(name="tls", host="a.example", other_key=False, key=None):
     key, second = key or ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, host)])
     now = dt.datetime.now(dt.UTC)
+    alternative = x509.IPAddress(ip_address(host)) if host.replace(".", "").isdecimal() else x509.DNSName(host)
     certificate = (
         x509.CertificateBuilder()
         .subject_name(subject)
@@ -27,7 +29,7 @@ def make_secret(name="tls", host="a.example", other_key=False, key=None):
         .serial_number(1)
         .not_valid_before(now - dt.timedelta(days=1))
         .not_valid_after(now + dt.timedelta(days=1))
-        .add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), critical=False)
+        .add_extension(x509.SubjectAlternativeName([alternative]), critical=False)
         .sign(key, hashes.SHA256())
     )
     kept = (second if other_key else key).private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

@@ -34,18 +34,29 @@ class Pebble:
 
 
 @contextmanager
-def run_pebble(folder, http_port, *, address="127.0.0.1", validity_seconds=90 * 86400, settings=None, name_server=""):
+def run_pebble(
+    folder,
+    http_port,
+    *,
+    address="127.0.0.1",
+    validity_seconds=90 * 86400,
+    settings=None,
+    name_server="",
+    listen_address="",
+):
     """Run a CA that validates every host at `address` and `http_port`. `settings` are added to Pebble's.
 
-    With `name_server`, the CA queries that one instead.
+    With `name_server`, the CA queries that one instead. With `listen_address`, other machines reach it.
     """
     port, management, dns, dns_management = free_ports(4)
     folder.mkdir(parents=True, exist_ok=True)
-    for name, value in make_secret(host="localhost")["data"].items():
+    host = listen_address or "localhost"
+    listen_address = listen_address or "127.0.0.1"
+    for name, value in make_secret(host=host)["data"].items():
         (folder / name).write_bytes(base64.b64decode(value))
     config = {
-        "listenAddress": f"127.0.0.1:{port}",
-        "managementListenAddress": f"127.0.0.1:{management}",
+        "listenAddress": f"{listen_address}:{port}",
+        "managementListenAddress": f"{listen_address}:{management}",
         "certificate": str(folder / "tls.crt"),
         "privateKey": str(folder / "tls.key"),
         "httpPort": http_port,
@@ -64,5 +75,6 @@ def run_pebble(folder, http_port, *, address="127.0.0.1", validity_seconds=90 * 
         for command in (resolver, authority):
             process = stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
             stack.callback(process.kill)
-        wait_until(lambda: all(map(is_listening, (port, management, dns))), details=(folder / "pebble.log").read_text)
-        yield Pebble(f"https://localhost:{port}/dir", folder / "tls.crt", f"https://localhost:{management}")
+        listeners = ((port, listen_address), (management, listen_address), (dns, "127.0.0.1"))
+        wait_until(lambda: all(is_listening(*one) for one in listeners), details=(folder / "pebble.log").read_text)
+        yield Pebble(f"https://{host}:{port}/dir", folder / "tls.crt", f"https://{host}:{management}")

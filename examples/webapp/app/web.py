@@ -3,18 +3,21 @@
 import asyncio
 import json
 import os
+import re
 import socket
+from pathlib import Path
 
 from psycopg import AsyncConnection
 from psycopg.rows import dict_row
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
-from starlette.responses import JSONResponse, Response, StreamingResponse
+from starlette.responses import FileResponse, JSONResponse, Response, StreamingResponse
 from starlette.routing import Route, WebSocketRoute
 
 POD = socket.gethostname()
 VERSION = os.environ.get("VERSION", "1")
 MAX_NOTE_LENGTH = 200
+UPLOADS = Path("/uploads")
 
 
 async def query(statement, *parameters):
@@ -38,6 +41,29 @@ async def add_note(request):
         raise HTTPException(400, f"a note is one line of 1 to {MAX_NOTE_LENGTH} characters")
     (note,) = await query("INSERT INTO notes (text) VALUES (%s) RETURNING id, text", text)
     return JSONResponse(note, status_code=201)
+
+
+def upload_path(request):
+    name = request.path_params["name"]
+    if not UPLOADS.is_dir() or not re.fullmatch(r"\w[-\w.]{0,99}", name, re.ASCII):
+        raise HTTPException(404)
+    return UPLOADS / name
+
+
+async def put_file(request):
+    """Store a file in the volume of replicated.yaml, and announce it. Closing the file makes it durable."""
+    path = upload_path(request)
+    await asyncio.to_thread(path.write_bytes, await request.body())
+    (note,) = await query("INSERT INTO notes (text) VALUES (%s) RETURNING id, text", f"New file: {path.name}")
+    return JSONResponse(note, status_code=201)
+
+
+def get_file(request):
+    """Send it as a download, so that no upload runs as a page of this site."""
+    path = upload_path(request)
+    if not path.is_file():
+        raise HTTPException(404)
+    return FileResponse(path, filename=path.name)
 
 
 async def events(_request):
@@ -68,6 +94,8 @@ app = Starlette(
         Route("/", index),
         Route("/notes", list_notes),
         Route("/notes", add_note, methods=["POST"]),
+        Route("/files/{name}", get_file),
+        Route("/files/{name}", put_file, methods=["PUT"]),
         Route("/events", events),
         WebSocketRoute("/echo", echo),
         Route("/healthz", health),

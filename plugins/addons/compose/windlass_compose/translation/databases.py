@@ -5,6 +5,7 @@ from windlass_compose.names import object_name
 from windlass_compose.translation.drafts import Draft, Project
 
 API_VERSION = "postgres.windlass.dev/v1"
+"""That of the extension's kind."""
 SCOPE_LABEL = "postgres.windlass.dev/scope"
 DEFAULT_IMAGE = "windlass-postgres:17"
 WAIT = "until pg_isready; do sleep 1; done"

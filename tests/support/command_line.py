@@ -8,6 +8,7 @@ import os
 import shlex
 import sys
 from dataclasses import dataclass
+from importlib import metadata
 from unittest.mock import patch
 
 from click.testing import CliRunner
@@ -15,6 +16,7 @@ from click.testing import CliRunner
 from windlass.cli.main import main
 from windlass.config.cluster_plugins import FILE_VARIABLE
 from windlass.errors import WindlassError
+from windlass.plugin.loading.manager import GROUP
 
 
 @dataclass(frozen=True)
@@ -41,6 +43,16 @@ class _Program:
 def words_of(arguments):
     """Return the words of a command line, which is a string or a sequence."""
     return shlex.split(arguments) if isinstance(arguments, str) else [str(word) for word in arguments]
+
+
+def install_commands(extension, folder, monkeypatch):
+    """Give `windlass` the commands of an extension, which the root distribution leaves out."""
+    if metadata.entry_points(group=GROUP, name=f"windlass-{extension}"):  # test_as_third_parties.py installs its wheel
+        return
+    (folder / f"{extension}_command.py").write_text(f"from windlass_{extension}.plugin import register_commands\n")
+    monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(folder))
+    # The probe would cost a process for each command.
+    monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
 
 
 def run_windlass(arguments=(), *, stdin=None, env=None, raises=False):

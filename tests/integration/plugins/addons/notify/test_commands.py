@@ -1,16 +1,14 @@
 """`windlass notify`, with the real Apprise, a mail server and a webhook."""
 
 import json
-from importlib import metadata
 
 import pytest
 
-from tests.support.command_line import run_windlass
+from tests.support.command_line import install_commands, run_windlass
 from tests.support.inboxes import MailServer, Webhook
 from tests.support.repository import ROOT
 from tests.support.terminal import on_terminal
 from windlass import ForbiddenError
-from windlass.plugin.loading.manager import GROUP
 from windlass_notify import plugin
 
 pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
@@ -18,14 +16,7 @@ pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
 
 @pytest.fixture(autouse=True)
 def installed(tmp_path, monkeypatch):
-    """Give `windlass` the add-on's command, which the root distribution leaves out."""
-    if metadata.entry_points(group=GROUP, name="windlass-notify"):  # test_as_third_parties.py installs its wheel
-        return
-    (tmp_path / "notify_command.py").write_text("from windlass_notify.plugin import register_commands\n")
-    monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(tmp_path))
-    monkeypatch.setattr(
-        "windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None
-    )  # saves a process for each command
+    install_commands("notify", tmp_path, monkeypatch)
 
 
 def run(cluster, *arguments, url=None):

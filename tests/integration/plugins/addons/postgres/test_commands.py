@@ -1,13 +1,12 @@
 """`windlass postgres` against an API server. tests/simulation/test_postgres.py has the commands that need a database."""
 
 import base64
-import os
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import install_commands, run_windlass
 from tests.support.postgres import NAMES, database
-from windlass_postgres import commands, images, plugin
+from windlass_postgres import images, plugin
 from windlass_postgres.repositories import namespace_secret
 
 pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
@@ -15,10 +14,10 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage":
 
 
 @pytest.fixture
-def postgres(windlass_cluster, monkeypatch):
-    monkeypatch.setattr("windlass.cli.questions.CONTROLLING_TERMINAL", os.devnull)
+def postgres(windlass_cluster, tmp_path, monkeypatch):
+    install_commands("postgres", tmp_path, monkeypatch)
     monkeypatch.setenv("KUBECONFIG", str(windlass_cluster.kubeconfig))
-    return lambda line: CliRunner().invoke(commands.postgres, line, catch_exceptions=False)
+    return lambda line: run_windlass(f"postgres {line}")
 
 
 def test_only_a_valid_database_costs_a_build(postgres, windlass_cluster, monkeypatch):

@@ -4842,6 +4842,58 @@ class PriorityLevelConfiguration(TypedDict):
     status: ReadOnly[PriorityLevelConfigurationStatus]
     """Observed state of the priority level."""
 
+class ReleaseUser(TypedDict):
+    """Who has made a release."""
+
+    name: ReadOnly[NotRequired[str]]
+    """Name of the user."""
+
+class ReleaseSpec(TypedDict):
+    """What was released."""
+
+    application: ReadOnly[NotRequired[str]]
+    """Name of the ApplySet, or one that is derived from the files."""
+    number: ReadOnly[NotRequired[int]]
+    """Counts the application's releases from 1."""
+    user: ReadOnly[NotRequired[ReleaseUser]]
+    """Who has made the release."""
+    commit: ReadOnly[NotRequired[str]]
+    """The commit of the files, as the client has reported it."""
+    images: ReadOnly[NotRequired[Sequence[str]]]
+    """The images of the workloads."""
+    rollbackTo: ReadOnly[NotRequired[int]]
+    """The number of the release that this one has restored."""
+    isAnonymous: ReadOnly[NotRequired[bool]]
+    """True if the files had no ApplySet. Such a history is the first to be deleted at a limit."""
+    contentBytes: ReadOnly[NotRequired[int]]
+    """Size of the content."""
+
+class ReleaseStatus(TypedDict):
+    """How far a release has come."""
+
+    phase: ReadOnly[NotRequired[str]]
+    """One of Running, Undoing, Waiting, Applied, Ready, Failed and Undone."""
+    message: ReadOnly[NotRequired[str]]
+    """Why the release has failed."""
+    step: ReadOnly[NotRequired[int]]
+    """Index of the current step."""
+    renewals: ReadOnly[NotRequired[int]]
+    """Grows while an API server works on the release."""
+
+class Release(TypedDict):
+    """The record of an apply that has changed something. Deleting it stops a release that is in progress."""
+
+    apiVersion: ReadOnly[NotRequired[str]]
+    """APIVersion defines the object's API group and version, such as `apps/v1`."""
+    kind: ReadOnly[NotRequired[str]]
+    """Kind of the object in CamelCase, such as `Deployment`."""
+    metadata: ReadOnly[NamespacedObjectMeta]
+    """Standard object's metadata, such as its name, namespace and labels."""
+    spec: ReadOnly[NotRequired[ReleaseSpec]]
+    """What was released."""
+    status: ReadOnly[NotRequired[ReleaseStatus]]
+    """How far the release has come."""
+
 class ReplicaSetSpec(TypedDict):
     """Desired state of a ReplicaSet."""
 
@@ -6213,6 +6265,7 @@ PODS: Resource[Pod]
 PODTEMPLATES: Resource[PodTemplate]
 PRIORITYCLASSES: Resource[PriorityClass]
 PRIORITYLEVELCONFIGURATIONS: Resource[PriorityLevelConfiguration]
+RELEASES: Resource[Release]
 REPLICASETS: Resource[ReplicaSet]
 REPLICATIONCONTROLLERS: Resource[ReplicationController]
 RESOURCECLAIMS: Resource[ResourceClaim]

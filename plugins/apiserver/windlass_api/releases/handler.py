@@ -29,7 +29,7 @@ from windlass_api.releases.services import services_of
 
 BODY_LIMIT_FACTOR = 3
 """Operators ship bundles of CRDs that are larger than one object may be."""
-PARSE_SECONDS = 300.0
+PARSE_TIMEOUT_FACTOR = 5
 """A busy server can need more than the request timeout for the largest body."""
 
 
@@ -62,7 +62,7 @@ class ManifestsHandler:
         from windlass_api.releases.responding import respond  # noqa: PLC0415 - not needed before the first apply
 
         try:
-            async with asyncio.timeout(PARSE_SECONDS):
+            async with asyncio.timeout(self._server.settings.request_timeout_seconds * PARSE_TIMEOUT_FACTOR):
                 manifests, conversion = await self._parse(request, body)
         except TimeoutError:
             raise RequestTimeoutError("nothing was changed, because reading the files ran out of time") from None

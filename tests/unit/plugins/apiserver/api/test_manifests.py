@@ -283,14 +283,14 @@ async def test_a_check_that_runs_out_of_time_changes_nothing(api, monkeypatch):
 
 
 @pytest.mark.parametrize("config", [ApiConfig(request_timeout_seconds=0.5)])
-@pytest.mark.parametrize(("limit_seconds", "status", "stored"), [(60, 200, {"one"}), (0, 504, set())])
-async def test_parsing_has_its_own_time_limit(api, monkeypatch, limit_seconds, status, stored):
+@pytest.mark.parametrize(("factor", "status", "stored"), [(120, 200, {"one"}), (0, 504, set())])
+async def test_parsing_has_its_own_time_limit(api, monkeypatch, factor, status, stored):
     async def slowly(function, *arguments):
         await asyncio.sleep(0.6)
         return function(*arguments)
 
     monkeypatch.setattr("windlass_api.releases.handler.offload", slowly)
-    monkeypatch.setattr("windlass_api.releases.handler.PARSE_SECONDS", limit_seconds)
+    monkeypatch.setattr("windlass_api.releases.handler.PARSE_TIMEOUT_FACTOR", factor)
     assert (await send(api, config_map())).status == status
     assert set(await config_maps(api)) == stored
 

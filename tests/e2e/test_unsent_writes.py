@@ -10,7 +10,8 @@ from windlass_kinds.objects.volumes import awaited_uploads, unsent_writes
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.rclone]
 CLASS = "small-server"
-DUMP_BYTES = 2_000_000
+DUMP_BYTES = 6_000_000
+"""Half of it is enough for the trial of `storage add`."""
 CLAIM = {
     "apiVersion": "v1",
     "kind": "PersistentVolumeClaim",

@@ -80,7 +80,7 @@ class Trial:
 
     def _seek(self) -> None:
         content = os.urandom(LARGE_BYTES)
-        limits = "remove its limit (nginx: `client_max_body_size 0`; Apache: `LimitRequestBody 0`)"
+        limits = "free some space, or remove its limit (nginx: `client_max_body_size 0`; Apache: `LimitRequestBody 0`)"
         with self._trying("it does not take a file of 2 MiB", limits):
             self._write("seek/large", content)
         ranges = "let it and its proxy pass the header Range (nginx: no `max_ranges 0`; Apache: `MaxRanges default`)"

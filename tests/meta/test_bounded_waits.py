@@ -37,6 +37,11 @@ BOUNDED_ELSEWHERE = {
     "windlass_storage/commands.py run": "the agent's `call_driver` has a deadline",
     "windlass_cluster/commands/service.py _start": "`windlass up` has deadlines, and prints its progress",
     "windlass_cluster/growth/watchdog.py up_on_failure": "`windlass up` has deadlines",
+    "windlass_postgres/pod/archive.py run": "a backup may take hours, and one that hangs is reported as late",
+    "windlass_postgres/pod/instance.py check_version": "the pod's liveness probe ends it",
+    "windlass_postgres/pod/instance.py set_up": "the pod's liveness probe ends it",
+    "windlass_postgres/pod/load_dump.py main": "an import may take hours, and its user waits for it",
+    "windlass_postgres/sessions.py run_in_primary": "the user ends a session",
 }
 
 

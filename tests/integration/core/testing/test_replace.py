@@ -38,9 +38,13 @@ def key_of(obj):
 
 
 async def replaceable(client):
-    """Return the resources that users replace. Only commands and machines write those of rollouts and images."""
+    """Return the resources that users replace. Only commands and machines write those of rollouts and images.
+
+    Only the API server writes releases.
+    """
     internal = (wire.GROUP, PUSHED_IMAGES.group)
     resources = [found for found in (await discover(client)).resources if found.resource.group not in internal]
+    resources = [found for found in resources if found.kind not in ("Release", "ReleaseContent")]
     return {(found.resource.api_version, found.kind): found.resource for found in resources if "update" in found.verbs}
 
 

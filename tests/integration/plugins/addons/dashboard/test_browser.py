@@ -160,8 +160,8 @@ def test_submit_shows_a_running_hook_and_what_its_failure_skips(page, cluster, n
     link(page.locator("main"), "Releases").click()
     expect(page.locator("[data-label=Result] .badge")).to_have_text("Undone")
     page.locator(".excerpt").click()
-    expect(page.get_by_role("dialog")).to_contain_text(MARKUP)
-    expect(page.locator("main img, dialog img")).to_have_count(0)
+    expect(page.get_by_role("dialog")).to_contain_text("container main exited with code 3")
+    expect(page.get_by_role("dialog")).not_to_contain_text(MARKUP)  # the log, which the history must not keep
     confirm(page, "Close")
 
 

@@ -1,6 +1,6 @@
 """Rows in a database of `windlass-postgres`. Each machine keeps a connection, and a commit is the acknowledgement.
 
-It needs `psql`, and in WINDLASS_POSTGRES_IMAGE a file of `docker save` with the image of the extension's Dockerfile.
+It needs `psql`, and in POSTGRES_IMAGE a file of `docker save` with the image of the extension's Dockerfile.
 The clients set no timeout of their own, so a pause includes the time until they notice a dead primary.
 """
 

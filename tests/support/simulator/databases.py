@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tests.support.simulator.clients import NotYetError, expect, get, retry
 
-VARIABLE = "WINDLASS_POSTGRES_IMAGE"
+VARIABLE = "POSTGRES_IMAGE"
 DATABASES = "/apis/postgres.windlass.dev/v1/namespaces/default/postgreses"
 PSQL = ("psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1")
 MAX_WRITE_SECONDS = 30

@@ -235,6 +235,6 @@ def test_without_the_extension_a_database_still_fails_over(rig):
     database = Database(rig, "shop")
     primary = database.status()["primary"]
     with database.writing():
-        rig.operator.windlass("plugins", "uninstall", "--cluster", "windlass-postgres", "--settle-seconds=0")
+        rig.operator.windlass("plugins", "uninstall", "--cluster", "windlass-postgres", "--force", "--settle-seconds=0")
         rig.operator.windlass("delete", "pod", primary)
         retry(lambda: expect(database.query("SELECT count(*) FROM pg_stat_replication") == ["2"], "one is missing"))

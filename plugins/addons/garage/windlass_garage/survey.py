@@ -8,7 +8,8 @@ from windlass.aio import every
 from windlass.logs import get_logger
 from windlass_garage.admin import Admin, GarageError
 
-MAX_EXAMINED_BLOCKS = 20
+MAX_EXAMINED_BLOCKS = 100
+"""An interrupted upload leaves only a few failed blocks, so more than these are taken as a lack of data."""
 log = get_logger(__name__)
 
 
@@ -72,7 +73,9 @@ async def _examine(admin: Admin) -> Server | None:
 async def _lacks_blocks(admin: Admin) -> bool:
     """Return whether a server has failed to fetch a part of a file. An interrupted upload may have parts nowhere."""
     needed = [error["blockHash"] for error in await admin.call_local("ListBlockErrors") if error["refcount"]]
-    for block in needed[:MAX_EXAMINED_BLOCKS]:
+    if len(needed) > MAX_EXAMINED_BLOCKS:
+        return True
+    for block in needed:
         try:
             for version in (await admin.call_local("GetBlockInfo", {"blockHash": block}))["versions"]:
                 if await _is_complete(admin, version):

@@ -5,6 +5,7 @@ import os
 import re
 import tempfile
 import time
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -25,6 +26,8 @@ UNLIMITED_BYTES = 1 << 50
 S3_PAUSES_SECONDS = (1.0, 3.0)
 """S3 rejects requests for a moment when it throttles, and rclone's few retries of an upload follow at once."""
 S3_FAILING_SECONDS = 60.0
+REMEMBERED_DELETIONS = 256
+"""A replicated server, such as Garage, lists a deleted file until its slowest copy has the deletion."""
 _TIME = re.compile(r"(?P<seconds>[^.Z+]+:\d\d:\d\d)(?:\.(?P<fraction>\d+))?(?P<zone>.+)")
 _REPLACES = '{"NoCheckDest": true}'
 """Otherwise rclone skips a file of the same size and time, and deletes the target of a move first."""
@@ -56,6 +59,7 @@ class Server:
         self._failed_at = -S3_FAILING_SECONDS
         self._quoting: dict[str, bool] = {}
         """By the revision of the settings, whether the server doubles `QUOTE`."""
+        self._deleted: deque[str] = deque(maxlen=REMEMBERED_DELETIONS)
 
     @property
     def is_bucket(self) -> bool:
@@ -85,8 +89,22 @@ class Server:
             entries = self._with_exact_names(path, entries)
         with suppress(OSError):  # a full server takes no sample, and its other files must stay readable
             if any(2 * QUOTE in name for name in entries) and self._is_quoting():
-                return {unquoted(name): entry for name, entry in entries.items()}
+                entries = {unquoted(name): entry for name, entry in entries.items()}
+        if is_bucket:
+            self._drop_deleted(path, entries)
         return entries
+
+    def _drop_deleted(self, path: str, entries: dict[str, Entry]) -> None:
+        """Remove the files that this mount has deleted from a listing, unless they exist again."""
+        for deleted in self._deleted.copy():
+            directory, name = os.path.split(deleted)
+            if directory != path or name not in entries or entries[name].is_directory:
+                continue
+            if self.version(deleted) is None:
+                del entries[name]
+            else:
+                with suppress(ValueError):  # another thread was first
+                    self._deleted.remove(deleted)
 
     def _with_exact_names(self, path: str, entries: dict[str, Entry]) -> dict[str, Entry]:
         """Restore the bytes that are not UTF-8, which JSON has replaced."""
@@ -101,15 +119,19 @@ class Server:
         """Return whether there is a file or a marker below a directory."""
         options = '{"noMimeType": true, "noModTime": true, "filesOnly": true, "recurse": true}'
         try:
-            return bool(self._call("operations/list", remote=self._remote(path), opt=options)["list"])
+            items = self._call("operations/list", remote=self._remote(path), opt=options)["list"]
         except FileNotFoundError:
             return False
+        # A listed file may be deleted. One whose name JSON has changed cannot be looked up.
+        return any("\ufffd" in item["Path"] or self._stat(item["Path"]) for item in items)
 
     def version(self, path: str) -> Version | None:
         """Return a file's version, or None if there is no such file."""
-        options = '{"noMimeType": true, "filesOnly": true}'
-        item = self._call("operations/stat", remote=self._remote(path), opt=options)["item"]
+        item = self._stat(self._remote(path))
         return None if item is None else Version(item["Size"], _nanoseconds(item["ModTime"]))
+
+    def _stat(self, remote: str) -> Any:
+        return self._call("operations/stat", remote=remote, opt='{"noMimeType": true, "filesOnly": true}')["item"]
 
     def stream(self, path: str, offset: int) -> HTTPResponse:
         """Start to read a file whose path has no line break. A server may ignore the offset, which rclone hides."""
@@ -148,6 +170,7 @@ class Server:
         if self._is_webdav and self.version(new_path) is None:
             self._require_no_directory(new_path)
         self._move(self._remote(path), new_path, lambda: None)
+        self._deleted.append(path)
 
     def move_directory(self, path: str, new_path: str) -> None:
         """Rename a directory to a path that does not exist. S3 moves its files one by one."""
@@ -161,6 +184,7 @@ class Server:
         """Delete a file, if it exists."""
         with suppress(FileNotFoundError):
             self._call("operations/deletefile", remote=self._remote(path))
+        self._deleted.append(path)
 
     def make_directory(self, path: str) -> None:
         """Create a directory."""

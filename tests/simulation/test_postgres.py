@@ -13,7 +13,7 @@ import pytest
 
 from tests.support.needs import unavailable
 from tests.support.simulator.clients import NotYetError, by_name, expect, get, request, retry
-from tests.support.simulator.databases import DATABASES, VARIABLE, Database, image_archive, push_image
+from tests.support.simulator.databases import DATABASES, VARIABLE, Database, image_archive, psql, push_image
 from tests.support.simulator.rig import simulated_rig
 from tests.support.simulator.world import at_once
 
@@ -37,10 +37,6 @@ def rig(tmp_path_factory):
         rig.print_state()
 
 
-def psql(machine, name, sql, *options):
-    return machine.windlass("postgres", "psql", name, *options, "--", "-Atqc", sql).split()
-
-
 def change(rig, database, **spec):
     request(rig.operator, "PATCH", database.path, {"spec": spec})
     retry(database.check_complete)
@@ -52,10 +48,6 @@ def wait_for_problem(rig, reason, *, is_present=True):
         expect((reason in reasons) == is_present, f"the problems are {reasons}")
 
     retry(check)
-
-
-def wait_for_backup(database):
-    retry(lambda: expect(set(database.status().get("archive", ())) == {"lastBackupTime"}, database.status()))
 
 
 def test_the_guide(rig):
@@ -164,7 +156,7 @@ def test_a_restore_has_exactly_the_rows_of_its_time(rig):
     machine = rig.operator
     machine.windlass("postgres", "archive", "shop", "main")
     database = Database(rig, "shop")
-    wait_for_backup(database)
+    database.wait_for_backup()
     with database.writing():
         time.sleep(3)
     rows = database.stored()
@@ -173,7 +165,7 @@ def test_a_restore_has_exactly_the_rows_of_its_time(rig):
     machine.windlass("postgres", "restore", "shop", "past", f"--to-time={moment}", "--instances=2")
     past = Database(rig, "past")
     assert past.stored() == rows != database.stored()
-    wait_for_backup(past)
+    past.wait_for_backup()
     machine.windlass("postgres", "delete", "past", "--delete-data", "--yes")
 
 
@@ -190,7 +182,7 @@ def test_a_failing_archive_is_reported(rig):
 
 def test_a_drill_has_the_last_archived_commit_and_writes_nothing(rig):
     database = Database(rig, "shop")
-    wait_for_backup(database)
+    database.wait_for_backup()
     rig.operator.windlass("volumes", "backup", f"data-{database.status()['primary']}")
     retry(lambda: expect(get(rig.operator, REPOSITORY)["status"].get("lastClusterBackupTime"), "no backup of objects"))
     database.query(f"INSERT INTO writes VALUES ({time.time_ns()})")

@@ -30,6 +30,10 @@ def push_image(rig):
     rig.operator.windlass("images", "push", image_archive(), "windlass-postgres:17")
 
 
+def psql(machine, name, sql, *options):
+    return machine.windlass("postgres", "psql", name, *options, "--", "-Atqc", sql).split()
+
+
 class Database:
     """A database in the namespace `default`, as an application reaches it."""
 
@@ -46,6 +50,9 @@ class Database:
 
     def status(self):
         return get(self._rig.operator, self.path)["status"]
+
+    def wait_for_backup(self):
+        retry(lambda: expect(set(self.status().get("archive", ())) == {"lastBackupTime"}, self.status()))
 
     def query(self, sql, **variables):
         command = [*PSQL, "--command", sql]

@@ -93,6 +93,7 @@ class Shell:
     folder: Path
     replacements: dict[str, str] = field(default_factory=dict)
     varying: tuple[str, ...] = ()
+    section_seconds: int = COMMAND_TIMEOUT
 
     def follow(self, page, heading):
         """Save the files of a section, run its commands, check the output that it shows, and return all output."""
@@ -114,7 +115,7 @@ class Shell:
     @contextmanager
     def session(self):
         """Yield the shell in which one section's commands are entered."""
-        command = ["timeout", str(COMMAND_TIMEOUT), "bash", "-euo", "pipefail"]
+        command = ["timeout", str(self.section_seconds), "bash", "-euo", "pipefail"]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
         with subprocess.Popen(command, cwd=self.folder, env={**self.environment, "PATH": self.path}, **pipes) as bash:
             yield bash

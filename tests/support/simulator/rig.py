@@ -14,6 +14,7 @@ from tests.support.environments import empty_environment, make_environment
 from tests.support.manual import Shell
 from tests.support.repository import ROOT
 from tests.support.simulator.clients import by_name, expect, get, request, retry
+from tests.support.simulator.machine import COMMAND_SECONDS
 from tests.support.simulator.world import at_once, simulated_world
 from windlass.objects import is_condition_true
 from windlass_hostlib.hostnet.namespaces import entered
@@ -137,7 +138,8 @@ class Rig:
     def shell(self, folder, replacements):
         """Return a shell for the manual's examples, whose `windlass` runs on the operator's machine."""
         script = self.script_for(self.operator)
-        return Shell(os.environ | {"BASH_FUNC_windlass%%": f'() {{ {script} "$@"; }}'}, folder, replacements)
+        environment = os.environ | {"BASH_FUNC_windlass%%": f'() {{ {script} "$@"; }}'}
+        return Shell(environment, folder, replacements, section_seconds=COMMAND_SECONDS)
 
     def hold(self, report):
         """Wait until the file `hold` is deleted."""

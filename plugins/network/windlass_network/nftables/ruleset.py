@@ -239,7 +239,8 @@ def skeleton(node: NodeProxyConfig, host: HostRoutes, *, sees_bridged: bool = Tr
     unserved = [rule for family in (4, 6) for rule in _refusal_rules(family)]
     unclaimed = [rule for cidr in node.service_cidrs for rule in _unclaimed_rules(cidr, host)]
     missed = "".join(f"meta l4proto . {_ip(family)} daddr . th dport @served{family} drop; " for family in (4, 6))
-    spared = [f"{match} accept" for match in shared]
+    # Every packet passes the chains that reject, so those of open connections leave at the first rule.
+    spared = ["ct state established accept", *(f"{match} accept" for match in shared)]
     lines += [
         f"add chain {TABLE} refuse {{ meta l4proto tcp reject with tcp reset; reject; }}",
         # Conntrack treats a connection that predates it as new, so only SYN packets are rejected.

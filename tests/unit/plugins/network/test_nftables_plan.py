@@ -260,7 +260,7 @@ def test_the_skeletons_rules_are_counted():
     counted = rules_of(skeleton(CONFIG, HostRoutes(), sees_bridged=False))
     assert counted["refuse"] == 2
     assert counted["postrouting"] == 5
-    assert counted["refuse-forward"] == 5
+    assert counted["refuse-forward"] == 6
     assert WEB == ("default", "web")
 
 

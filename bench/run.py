@@ -7,7 +7,16 @@ from pathlib import Path
 
 HERE = Path(__file__).parent
 LIBRARIES = {"load.py", "run.py", "scheduling_workloads.py", "servers.py"}
-RUN_BY_HAND = {"compare.py", "failover.py", "large_cluster.py", "openb.py", "pgbench.py", "soak.py", "thousands.py"}
+RUN_BY_HAND = {
+    "charts.py",
+    "compare.py",
+    "failover.py",
+    "large_cluster.py",
+    "openb.py",
+    "pgbench.py",
+    "soak.py",
+    "thousands.py",
+}
 """The scripts that need more set-up or time."""
 ROW = "{:20} {:7} {:>7}"
 

@@ -42,6 +42,7 @@ class KeyedLoop:
         *,
         among: Informer[ObjView] | Sized | None = None,
         optional: bool = False,
+        relevant: Callable[[ObjectT], object] | None = None,
     ) -> None:
         """Enqueue `keys(object)` whenever an object changes, for both its old and its new state.
 
@@ -50,9 +51,10 @@ class KeyedLoop:
         pods. If only some of its objects count, pass the `index_values` of an index of those.
 
         The loop does not start while a resource is not served, unless it is `optional`. See `Informer.wait_settled`.
+        With `relevant`, a modification counts only if it changes that function's result.
         """
         candidates = among.keys if isinstance(among, Informer) else among
-        self._feeds.append((informer, self._handler(keys, candidates), candidates))
+        self._feeds.append((informer, self._handler(keys, candidates, relevant), candidates))
         self._waits.append(informer.wait_settled if optional else informer.wait_synced)
 
     async def run(self, reconcile: Callable[[str], Awaitable[float | None]]) -> None:
@@ -72,9 +74,13 @@ class KeyedLoop:
             for stop in stops:
                 stop()
 
-    def _handler(self, keys: Keys[Any], candidates: Sized | None) -> Handler[Any]:
+    def _handler(
+        self, keys: Keys[Any], candidates: Sized | None, relevant: Callable[[Any], object] | None
+    ) -> Handler[Any]:
         def handle(_event_type: str, old: ObjView | None, new: ObjView | None) -> None:
             if candidates is not None and not candidates:
+                return
+            if relevant and old and new and relevant(old) == relevant(new):
                 return
             concerned = (*keys(old), *keys(new)) if old and new else keys(old or new or {})
             if concerned:

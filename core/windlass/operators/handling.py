@@ -92,6 +92,16 @@ class Handling(Generic[ObjectT]):
 Handler = Callable[[Handling[ObjectT]], Awaitable[None]]
 
 
+@dataclass(frozen=True, slots=True)
+class Watch:
+    """The arguments of `Operator.watch`."""
+
+    resource: Resource[Any]
+    name_of: Callable[[Any], str | None] | None
+    label_selector: str
+    relevant: Callable[[Any], object] | None
+
+
 @dataclass(slots=True)
 class Handlers:
     """An operator's handlers, in the order of their declaration. Each timer has its interval in seconds."""
@@ -101,6 +111,7 @@ class Handlers:
     delete: list[Handler[Any]] = field(default_factory=list)
     reconcile: list[Handler[Any]] = field(default_factory=list)
     timers: list[tuple[float, Handler[Any]]] = field(default_factory=list)
+    watches: list[Watch] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,7 @@ from typing import Any, Generic
 
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjectT, ObjView
-from windlass.operators.handling import Handler, Handlers, Settings
+from windlass.operators.handling import Handler, Handlers, Settings, Watch
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
@@ -65,12 +65,12 @@ class Operator(Generic[ObjectT]):
         return handler
 
     def reconcile(self, handler: Handler[ObjectT]) -> Handler[ObjectT]:
-        """Call a handler when the manager starts, and after any change of an object or of an object that it owns."""
+        """Call a handler when the manager starts, and after any change of an object or of what it owns or watches."""
         self._handlers.reconcile.append(_checked(handler))
         return handler
 
     def timer(self, *, seconds: float) -> Callable[[Handler[ObjectT]], Handler[ObjectT]]:
-        """Call a handler for each object at once, and then at an interval."""
+        """Call a handler for each object at once, and then at an interval. It may also be a `reconcile` handler."""
         if seconds <= 0:
             raise ValueError(f"operator {self.name}: a timer's seconds must be positive")
 
@@ -79,6 +79,22 @@ class Operator(Generic[ObjectT]):
             return handler
 
         return add
+
+    def watch[WatchedT: ObjView](
+        self,
+        resource: Resource[WatchedT],
+        name_of: Callable[[WatchedT], str | None] | None = None,
+        *,
+        label_selector: str = "",
+        relevant: Callable[[WatchedT], object] | None = None,
+    ) -> None:
+        """Call the `reconcile` handlers when an object of another resource is created, changed or deleted.
+
+        `name_of` returns the name of the operator's object that it concerns, or None. By default it concerns all. If
+        both have a namespace, it must be the same. With `relevant`, a change counts only if it changes that function's
+        result. Both functions get cached objects, so they must not change them, and must not block.
+        """
+        self._handlers.watches.append(Watch(resource, name_of, label_selector, relevant))
 
     def registration(self) -> ControllerRegistration:
         """Return the item for `register_controllers`."""

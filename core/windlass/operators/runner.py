@@ -11,16 +11,24 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import NamedTuple
 
-from windlass.apimachinery.meta import OPERATOR_PREFIX, annotations_of, get_controller_of, is_being_deleted, labels_of
+from windlass.apimachinery.meta import (
+    OPERATOR_PREFIX,
+    annotations_of,
+    get_controller_of,
+    is_being_deleted,
+    key_of,
+    labels_of,
+)
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.apimachinery.types import Obj
+from windlass.boundary.callbacks import guarded_callback
 from windlass.boundary.calls import CURRENT_CALL, Boundary, outside_plugin
 from windlass.client import own_key, split_key
 from windlass.errors import NotFoundError
 from windlass.operators import marks
 from windlass.operators.calling import HandlerCalls, subject_of
-from windlass.operators.handling import Handler, Handlers, Handling, PermanentError, Settings, TemporaryError
+from windlass.operators.handling import Handler, Handlers, Handling, PermanentError, Settings, TemporaryError, Watch
 from windlass.operators.owning import Applied
 from windlass.operators.workers import Workers
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -48,7 +56,7 @@ class _Progress:
     """The last value of the annotation, which some tools remove."""
     timers_due: dict[int, float] = field(default_factory=dict)
     retry: _Retry | None = None
-    has_owned_changed: bool = False
+    has_related_changed: bool = False
     is_change_unfinished: bool = False
     """A handler that failed may have done part of its work, so even a return to the handled state is a change."""
 
@@ -87,6 +95,8 @@ class OperatorRunner:
         for informer in self._owned.values():
             # Without that resource, `Handling.own` reports the reason on each object.
             self._workers.loop.feed(informer, self._owner_keys, optional=True)
+        for watch in handlers.watches:
+            self._feed_from(watch)
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -96,9 +106,31 @@ class OperatorRunner:
         reference = get_controller_of(owned)
         namespace = owned["metadata"].get("namespace", "") if self._resource.namespaced else ""
         owner = self._objects.get(namespace, reference["name"]) if reference else None
-        keys = own_key(owner) if owner and reference and owner["metadata"]["uid"] == reference["uid"] else []
+        return self._wake([owner] if owner and reference and owner["metadata"]["uid"] == reference["uid"] else [])
+
+    def _feed_from(self, watch: Watch) -> None:
+        title = f"controllers/{self._name} watch of {watch.resource.qualified}"
+        name_of = watch.name_of and guarded_callback(title, watch.name_of)
+        relevant = watch.relevant and guarded_callback(title, watch.relevant)
+
+        def keys(watched: Obj) -> list[str]:
+            namespace = watched["metadata"].get("namespace", "") if self._resource.namespaced else ""
+            if name_of is None:
+                return self._wake(self._objects.list(namespace))
+            concerned = self._objects.get(namespace, name_of(watched) or "")
+            return self._wake([concerned] if concerned else [])
+
+        def state(watched: Obj) -> object:
+            return name_of and name_of(watched), relevant and relevant(watched)
+
+        informer = self._context.informers.informer(watch.resource, label_selector=watch.label_selector)
+        self._workers.loop.feed(informer, keys, among=self._objects, optional=True, relevant=relevant and state)
+
+    def _wake(self, objects: Iterable[Obj]) -> list[str]:
+        """Return the keys of objects whose related objects have changed, and end their waits for a retry."""
+        keys = [key_of(obj) for obj in objects]
         for key in self._progress.keys() & keys:
-            self._progress[key].has_owned_changed = True
+            self._progress[key].has_related_changed = True
         return keys
 
     async def _reconcile(self, key: str) -> float | None:
@@ -118,7 +150,7 @@ class OperatorRunner:
         if seconds > 0:
             return seconds
         progress.retry = None
-        progress.has_owned_changed = False
+        progress.has_related_changed = False
         try:
             if is_being_deleted(obj):
                 await self._finalize(obj, progress)
@@ -135,7 +167,7 @@ class OperatorRunner:
         """Return the rest of a retry's delay if the only change is the status that the waiting handler has set."""
         retry = progress.retry
         is_own_write = obj["metadata"]["resourceVersion"] == progress.written_version
-        if retry is None or not is_own_write or progress.has_owned_changed:
+        if retry is None or not is_own_write or progress.has_related_changed:
             return 0
         is_unchanged = (retry.digest, retry.is_deleted) == (marks.digest_of(obj), is_being_deleted(obj))
         return retry.due - self._context.clock.monotonic() if is_unchanged else 0
@@ -190,7 +222,8 @@ class OperatorRunner:
         on_change = handlers.update if handled.startswith(progress.uid) else handlers.create
         of_change = on_change if changed else []
         progress.is_change_unfinished = bool(of_change)
-        called = [*of_change, *handlers.reconcile, *(handler for _, handler in due.values())]
+        of_timers = [handler for _, handler in due.values() if handler not in handlers.reconcile]
+        called = [*of_change, *handlers.reconcile, *of_timers]
         has_succeeded = await self._call(called, obj, progress)
         progress.is_change_unfinished = False
         # Without a change, no handler that has given up is called again.

@@ -13,13 +13,19 @@ from windlass_garage.admin import Admin, GarageError, bracketed, find_admins
 from windlass_garage.names import BUCKETS, REGION, S3_PORT, STORE, STORES
 
 RETRY_SECONDS = 3
-QUOTA_SECONDS = 10
 NO_STORE = "the cluster has no FileStore"
 
-operator = Operator("garage-buckets", BUCKETS)
+
+def _store_state(store: Obj) -> object:
+    status = store.get("status", {})
+    return status.get("address"), bool(status.get("fullNodes"))
 
 
-@operator.timer(seconds=QUOTA_SECONDS)
+operator = Operator("garage-buckets", BUCKETS, owns=[SECRETS])
+operator.watch(STORES, relevant=_store_state)
+
+
+@operator.reconcile
 async def follow_store(it: Handling[Obj]) -> None:
     """Create the bucket and its key. While a node is short of space, keep the bucket from growing."""
     client = it.context.client

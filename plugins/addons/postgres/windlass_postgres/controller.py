@@ -25,12 +25,12 @@ from windlass.operators import Handling, Operator, TemporaryError
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_postgres import credentials, manifests
 from windlass_postgres.metrics import exporting
-from windlass_postgres.names import DATABASES, SCOPE_LABEL, Names
-from windlass_postgres.observing import Observed
+from windlass_postgres.names import DATABASES, SCOPE_LABEL, Names, database_of
+from windlass_postgres.observing import Observed, pod_state, record_state
 from windlass_postgres.planning import Plan, plan
 from windlass_postgres.status import hopeless_standbys, status_of
 
-SYNC_SECONDS = 3
+LAG_SECONDS = 15
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 OWNED = (
     CONFIGMAPS,
@@ -44,6 +44,9 @@ OWNED = (
 )
 
 operator = Operator("postgres", DATABASES, owns=OWNED)
+operator.watch(PODS, database_of, label_selector=SCOPE_LABEL, relevant=pod_state)
+operator.watch(ENDPOINTS, database_of, label_selector=SCOPE_LABEL, relevant=record_state)
+operator.watch(PERSISTENTVOLUMECLAIMS, database_of, label_selector=SCOPE_LABEL)
 
 
 class PostgresController:
@@ -59,9 +62,10 @@ class PostgresController:
             await self._operator.run()
 
 
-@operator.timer(seconds=SYNC_SECONDS)
+@operator.reconcile
+@operator.timer(seconds=LAG_SECONDS)
 async def sync(it: Handling[Obj]) -> None:
-    """Take the next step. A timer calls it, because Patroni changes the pods and its records every second."""
+    """Take the next step. The timer is for the lag, the duration of a stall, and lost nodes."""
     now = it.context.clock.now()
     observed = await _observe(it.context.client, it.obj)
     it.status.update(status_of(observed, now))

@@ -83,6 +83,12 @@ class Names:
         return name.removeprefix(f"data-{self.scope}-").isdecimal()
 
 
+def database_of(obj: ObjView) -> str:
+    """Return the name of the database whose label an object has."""
+    scope: str = obj["metadata"]["labels"][SCOPE_LABEL]
+    return scope.removesuffix("-postgres")
+
+
 def ordinal_of(name: str) -> int:
     """Return the number of the instance that a pod or a claim belongs to."""
     return int(name.rpartition("-")[2])

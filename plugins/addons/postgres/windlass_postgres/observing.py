@@ -7,7 +7,7 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, is_ready
-from windlass_postgres.names import Names, ordinal_of
+from windlass_postgres.names import ARCHIVE_REPORT, Names, ordinal_of
 
 SELECTED_NODE = "volume.kubernetes.io/selected-node"
 
@@ -19,6 +19,19 @@ def json_annotation(obj: Obj | None, key: str) -> Obj:
     except ValueError:
         return {}
     return value if isinstance(value, dict) else {}
+
+
+def pod_state(pod: Obj) -> object:
+    """Return what the operator reacts to at once. The position in the WAL changes every second, so it is left out."""
+    report = json_annotation(pod, "status")
+    reported = [report.get(key) for key in ("role", "state", "replication_state", "pending_restart")]
+    archive = annotations_of(pod).get(ARCHIVE_REPORT)
+    return reported, archive, pod["spec"].get("nodeName"), is_ready(pod), is_being_deleted(pod)
+
+
+def record_state(record: Obj) -> object:
+    """Return what the operator reads of a record. Patroni renews its lease every second, so that is left out."""
+    return [annotations_of(record).get(key) for key in ("leader", "sync_standby", "config")]
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from windlass import Obj
-from windlass.objects import annotations_of, compare_quantities, is_being_deleted
+from windlass.objects import annotations_of, compare_quantities, is_being_deleted, is_ready
 from windlass_postgres.manifests import pod_template
 from windlass_postgres.names import SETTINGS_DIGEST, TEMPLATE_DIGEST, ordinal_of
 from windlass_postgres.observing import Instance, Observed
@@ -52,7 +52,10 @@ def _ordinals(observed: Observed) -> range:
         return range(present.start, present.start + wanted)
     if observed.primary is None:
         return present
-    is_safe = observed.is_complete or observed.instances[-1] is not observed.primary
+    # A primary must not hand over to an instance that was just removed, and still runs.
+    removed = observed.pods.get(observed.names.pod(present.stop))
+    can_hand_over = observed.is_complete and not (removed and is_ready(removed))
+    is_safe = can_hand_over or observed.instances[-1] is not observed.primary
     return present[:-1] if is_safe else present
 
 

@@ -277,3 +277,63 @@ def test_a_status_key_that_the_schema_lacks_is_reported(start):
     assert cluster.get("backups", "one")["status"] == {"phase": "Done"}
     (message,) = (event["message"] for event in cluster.list("events") if event["reason"] == "StatusDropped")
     assert "status.ready was not stored" in message
+
+
+def settings(name, backup_name, **data):
+    metadata = {"name": name, "labels": {"backup": backup_name} if backup_name else {}}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+
+
+def test_a_watched_object_wakes_the_object_that_it_concerns(start):
+    operator = Operator("backups", BACKUPS)
+    operator.watch(
+        CONFIGMAPS,
+        lambda one: one["metadata"]["labels"]["backup"],
+        label_selector="backup",
+        relevant=lambda one: one["data"]["mode"],
+    )
+    calls = recording(operator, "reconcile")
+    cluster = start(operator)
+    cluster.apply(backup("one"), backup("two"))
+    cluster.advance(1)
+
+    def woken(change):
+        calls.clear()
+        change()
+        cluster.advance(1)
+        return sorted(name for _, name, _ in calls)
+
+    assert woken(lambda: cluster.apply(settings("other", "", mode="a"))) == []
+    assert woken(lambda: cluster.apply(settings("first", "one", mode="a"))) == ["one"]
+    assert woken(lambda: cluster.apply(settings("first", "one", mode="a", renewed="now"))) == []
+    assert woken(lambda: cluster.apply(settings("first", "one", mode="b"))) == ["one"]
+    assert woken(lambda: cluster.apply(settings("first", "two", mode="b"))) == ["one", "two"]
+    assert woken(lambda: cluster.delete("configmaps", "first")) == ["two"]
+
+
+def test_a_watch_without_names_wakes_all_objects(start):
+    operator = Operator("backups", BACKUPS)
+    operator.watch(CONFIGMAPS)
+    calls = recording(operator, "reconcile")
+    cluster = start(operator)
+    cluster.apply(backup("one"), backup("two"))
+    cluster.advance(1)
+    calls.clear()
+    cluster.apply(settings("first", ""))
+    cluster.advance(1)
+    assert sorted(name for _, name, _ in calls) == ["one", "two"]
+
+
+def test_a_reconcile_handler_with_a_timer_runs_once_for_each_interval(start):
+    operator = Operator("backups", BACKUPS)
+    calls = []
+
+    @operator.reconcile
+    @operator.timer(seconds=10)
+    async def poll(_it):
+        calls.append(1)
+
+    cluster = start(operator)
+    cluster.apply(backup())
+    cluster.advance(25)
+    assert len(calls) == 3

@@ -1,15 +1,16 @@
 """The kind and the operator in a cluster whose pods are simulated."""
 
 import base64
+import json
 import ssl
 
 import pytest
 
-from tests.support.postgres import BACKUP, NAMES, database
+from tests.support.postgres import BACKUP, NAMES, PRIMARY, database
 from tests.support.waiting import wait_until
 from windlass import ApiError
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
-from windlass_postgres import plugin
+from windlass_postgres import controller, plugin
 
 KEPT = ("persistentvolumeclaims", "secrets", "endpoints")
 
@@ -95,3 +96,27 @@ def test_a_user_s_object_is_not_taken(windlass_cluster, kind, name, content):
     found = windlass_cluster.wait_for("postgreses", "shop", lambda it: it["status"]["conditions"])
     assert f"{kind} {name} already exists" in found["status"]["conditions"][0]["message"]
     assert not names_of(windlass_cluster, "statefulsets")
+
+
+@pytest.mark.windlass(plugins=[plugin], nodes=1, virtual_clock=True)
+def test_an_election_shows_at_once_and_a_renewed_lease_costs_no_sync(windlass_cluster, monkeypatch):
+    cluster = windlass_cluster
+    cluster.apply(database(instances=1, image="postgres"))
+    cluster.advance(2 * controller.LAG_SECONDS + 1)
+
+    def annotate(resource, name, **annotations):
+        cluster.patch(resource, name, {"metadata": {"annotations": annotations}})
+        cluster.advance(0.1)
+
+    annotate("pods", NAMES.pod(0), status=json.dumps(PRIMARY))
+    annotate("endpoints", NAMES.scope, leader=NAMES.pod(0))
+    assert cluster.get("postgreses", "shop")["status"]["primary"] == NAMES.pod(0)
+
+    syncs = []
+    plan = controller.plan
+    monkeypatch.setattr(controller, "plan", lambda *arguments: syncs.append(1) or plan(*arguments))
+    annotate("endpoints", NAMES.scope, renewTime="later")
+    annotate("pods", NAMES.pod(0), status=json.dumps(PRIMARY | {"xlog_location": 1 << 30}))
+    assert not syncs
+    cluster.advance(controller.LAG_SECONDS)
+    assert len(syncs) == 1

@@ -133,3 +133,11 @@ def test_a_setting_restarts_each_instance_at_most_once(extra, before, expected):
 
 def test_a_larger_size_enlarges_the_claims():
     assert len(plan(observed(PRIMARY, STANDBY, STANDBY, before={}, size="20Gi")).small_claims) == 3
+
+
+def test_a_primary_is_removed_only_once_the_instance_after_it_has_stopped():
+    state = observed(STANDBY, PRIMARY, STANDBY, instances=1)
+    state.stateful_set["spec"]["replicas"] = 2
+    assert plan(state).ordinals == range(2)
+    del state.pods["shop-postgres-2"]
+    assert plan(state).ordinals == range(1)

@@ -54,29 +54,40 @@ class Handling(Generic[ObjectT]):
             raise RuntimeError("`former` needs Operator(..., keep_former=True)")
         return self._former()
 
-    async def own(self, resource: Resource[OwnedT], manifest: ObjView, *, adopt: bool = False) -> OwnedT:
+    async def own(
+        self,
+        resource: Resource[OwnedT],
+        manifest: ObjView,
+        *,
+        adopt: bool = False,
+        keep: bool = False,
+        once: bool = False,
+    ) -> OwnedT:
         """Apply an object server-side and return it.
 
         It is deleted with `obj`, whose name and namespace are its defaults. If an object of that name exists that the
-        operator has not created for `obj`, it is left alone, and TemporaryError is raised. With `adopt`, it is taken
-        over unless it has another controller. For a resource in `owns`, a call that would change nothing sends no
-        request.
+        operator has not created for `obj`, it is left alone, and TemporaryError is raised. For a resource in `owns`, a
+        call that would change nothing sends no request, except with `once`.
+
+        - `adopt`: take such an object over, unless it belongs to another owner.
+        - `keep`: let it outlast `obj`. A later object of that kind and name gets it. Its changes wake no handler.
+        - `once`: only create it. An existing object keeps its content, such as a generated password.
         """
-        from windlass.operators.owning import NotOwnedError, apply_owned  # noqa: PLC0415 - it imports the client
+        from windlass.operators.owning import NotOwnedError, Ownership, apply_owned  # noqa: PLC0415 - it imports the client
 
         owner = self.obj["metadata"]
-        metadata = {"name": owner["name"], **manifest.get("metadata", {})}
-        metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), new_controller_ref(self.obj)]
+        ownership = Ownership(new_controller_ref(self.obj), self.operator_name, adopt=adopt, keep=keep)
+        metadata = ownership.marked({"name": owner["name"], **manifest.get("metadata", {})})
         namespace = owner.get("namespace")
         if namespace and (not resource.namespaced or metadata.setdefault("namespace", namespace) != namespace):
             raise PermanentError(f"an object in {namespace} can own only objects in that namespace")
         wanted = {"apiVersion": resource.api_version, **manifest, "metadata": metadata}
         untyped = cast("Resource", resource)
-        unchanged = self._applied.unchanged(untyped, wanted) if self._applied else None
+        unchanged = self._applied.unchanged(untyped, wanted) if self._applied and not once else None
         if unchanged:
             return cast("OwnedT", unchanged)
         try:
-            owned = await apply_owned(self.context.client, untyped, wanted, manager=self.operator_name, adopt=adopt)
+            owned = await apply_owned(self.context.client, untyped, wanted, ownership, once=once)
         except NotOwnedError as error:
             raise TemporaryError(str(error)) from error
         except NotFoundError as error:
@@ -84,7 +95,7 @@ class Handling(Generic[ObjectT]):
                 raise
             message = f"the API server does not serve {resource.qualified}; add the plugin or CRD that has them"
             raise NotFoundError(message, details=error.details) from error
-        if self._applied:
+        if self._applied and not once:
             self._applied.record(untyped, wanted, owned)
         return cast("OwnedT", owned)
 

@@ -2,17 +2,38 @@
 
 from collections.abc import Mapping
 from copy import deepcopy
+from dataclasses import KW_ONLY, dataclass
 
-from windlass.apimachinery.meta import get_controller_of
+from windlass.apimachinery.meta import OPERATOR_PREFIX, annotations_of, get_controller_of
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.client.client import Client
 from windlass.client.informer import Informer
 from windlass.errors import NotFoundError, WindlassError
 
+KEPT_FOR = f"{OPERATOR_PREFIX}kept.for"
+"""An annotation that names the owner of an object that outlasts it. No operator's own annotation has a dot."""
+
 
 class NotOwnedError(WindlassError):
     """The object exists, and the operator has not created it for this owner."""
+
+
+@dataclass(frozen=True, slots=True)
+class Ownership:
+    """For whom an operator applies an object. `reference` is to the owner, and `manager` is the field manager."""
+
+    reference: Obj
+    manager: str
+    _: KW_ONLY
+    adopt: bool
+    keep: bool
+
+    def marked(self, metadata: ObjView) -> Obj:
+        """Return metadata that names the owner. The garbage collector follows only a reference."""
+        if self.keep:
+            return {**metadata, "annotations": {**metadata.get("annotations", {}), KEPT_FOR: _identity(self.reference)}}
+        return {**metadata, "ownerReferences": [*metadata.get("ownerReferences", ()), self.reference]}
 
 
 class Applied:
@@ -45,14 +66,17 @@ def _key(resource: Resource, obj: Obj) -> tuple[Resource, str, str]:
     return resource, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
 
 
-async def apply_owned(client: Client, resource: Resource, wanted: Obj, *, manager: str, adopt: bool) -> Obj:
-    """Apply a manifest whose last owner reference is its controller's. Raises NotOwnedError and ApiError."""
+async def apply_owned(client: Client, resource: Resource, wanted: Obj, ownership: Ownership, *, once: bool) -> Obj:
+    """Apply a manifest that `ownership` has marked. Raises NotOwnedError and ApiError."""
     metadata = wanted["metadata"]
+    manager = ownership.manager
     try:
         existing = await client.get(resource, metadata["name"], metadata.get("namespace", ""))
     except NotFoundError:
         return await _create(client, resource, wanted, manager)
-    _check_owner(existing, metadata["ownerReferences"][-1], manager, adopt=adopt)
+    _check_owner(existing, ownership)
+    if once:
+        return await _renew_mark(client, resource, existing, ownership)
     # The UID keeps the apply from reaching a new object of the same name.
     same_object = {**wanted, "metadata": {**metadata, "uid": existing["metadata"]["uid"]}}
     return await client.apply(resource, same_object, field_manager=manager)
@@ -69,25 +93,39 @@ async def _create(client: Client, resource: Resource, wanted: Obj, manager: str)
     raise NotOwnedError(f"{applied['kind']} {identity['name']} was created by somebody else at the same time")
 
 
-def _check_owner(existing: Obj, owner: Obj, manager: str, *, adopt: bool) -> None:
+async def _renew_mark(client: Client, resource: Resource, existing: Obj, ownership: Ownership) -> Obj:
+    """Change only the owner of an object. With a reference to a deleted owner, it would be deleted too."""
+    metadata = existing["metadata"]
+    references = metadata.get("ownerReferences") or []
+    others = [reference for reference in references if not reference.get("controller")]
+    mark = ownership.marked({"ownerReferences": others, "annotations": {KEPT_FOR: None}})
+    controller = get_controller_of(existing)
+    present = (controller["uid"] if controller else None, annotations_of(existing).get(KEPT_FOR))
+    if present == (None if ownership.keep else ownership.reference["uid"], mark["annotations"][KEPT_FOR]):
+        return existing
+    changes = {"metadata": {**mark, "resourceVersion": metadata["resourceVersion"]}}
+    return await client.patch(resource, metadata["name"], changes, metadata.get("namespace", ""))
+
+
+def _check_owner(existing: Obj, ownership: Ownership) -> None:
     title = f"{existing['kind']} {existing['metadata']['name']}"
     controller = get_controller_of(existing)
-    if controller is None:
+    owner = _identity(controller) if controller else annotations_of(existing).get(KEPT_FOR)
+    if owner is None:
         # An object that only this operator has written has lost its reference, as in an orphaning delete.
-        if not adopt and _writers(existing) != {manager}:
+        if not ownership.adopt and _writers(existing) != {ownership.manager}:
             raise NotOwnedError(
                 f"{title} already exists, and this operator has not created it. Delete it, choose another name, or let "
                 "the handler call own(..., adopt=True)"
             )
-    elif _identity(controller) != _identity(owner):
-        raise NotOwnedError(
-            f"{title} already exists, and belongs to {controller['kind']} {controller['name']}. Choose another name"
-        )
+    elif owner != _identity(ownership.reference):
+        kind_and_name = owner.partition("/")[2].replace("/", " ")
+        raise NotOwnedError(f"{title} already exists, and belongs to {kind_and_name}. Choose another name")
 
 
-def _identity(reference: ObjView) -> tuple[str, str, str]:
-    """Return an owner's group, kind and name. A deleted owner's successor takes over what it has left."""
-    return reference["apiVersion"].rpartition("/")[0], reference["kind"], reference["name"]
+def _identity(reference: ObjView) -> str:
+    """Return an owner's `GROUP/KIND/NAME`. A deleted owner's successor takes over what it has left."""
+    return f"{reference['apiVersion'].rpartition('/')[0]}/{reference['kind']}/{reference['name']}"
 
 
 def _writers(obj: Obj) -> set[str]:

@@ -14,7 +14,7 @@ from windlass_garage import manifests
 from windlass_garage.admin import GarageError, find_admins
 from windlass_garage.copies import Comparison, members_of, needs_comparison, next_members, situation_of
 from windlass_garage.layout import Plan, plan_layout, reachable
-from windlass_garage.names import JOINED, NAME, RPC_PORT, STORES, SYSTEM
+from windlass_garage.names import JOINED, RPC_PORT, STORES, SYSTEM
 from windlass_garage.survey import Server, take_survey
 
 SURVEY_SECONDS = 4
@@ -30,10 +30,7 @@ _comparisons: dict[str, Comparison] = {}
 @operator.reconcile
 async def deploy(it: Handling[Obj]) -> None:
     """Run a server on each node."""
-    try:
-        await it.context.client.get(SECRETS, NAME, SYSTEM)
-    except NotFoundError:
-        await it.own(SECRETS, manifests.secret(secrets.token_hex(32)))
+    await it.own(SECRETS, manifests.secret(secrets.token_hex(32)), once=True)
     service = await it.own(SERVICES, manifests.service(it.obj.get("status", {}).get("address", "")))
     daemon_set = await it.own(DAEMONSETS, manifests.daemon_set(it.obj))
     it.status["address"] = service["spec"]["clusterIP"]

@@ -4,7 +4,7 @@ import json
 from contextlib import suppress
 from dataclasses import replace
 
-from windlass import AlreadyExistsError, NotFoundError, Obj, Resource
+from windlass import NotFoundError, Obj, Resource
 from windlass.apis.resources import (
     CONFIGMAPS,
     ENDPOINTS,
@@ -108,46 +108,33 @@ async def _provide(it: Handling[Obj], observed: Observed, step: Plan) -> None:
     names = observed.names
     client = it.context.client
 
-    async def own(resource: Resource, manifest: Obj) -> None:
+    async def own(resource: Resource, manifest: Obj, *, is_data: bool = False) -> Obj:
         metadata = {"name": names.scope, "labels": names.labels, **manifest.get("metadata", {})}
-        await it.own(resource, {**manifest, "metadata": metadata})
+        return await it.own(resource, {**manifest, "metadata": metadata}, keep=is_data, once=is_data)
 
     for resource, manifest in manifests.supporting_objects(names, step.ordinals):
         await own(resource, manifest)
     for name in names.records:
         if name not in observed.records:
-            await _create_kept(client, ENDPOINTS, names, name, {})
+            await own(ENDPOINTS, {"kind": "Endpoints", "metadata": {"name": name}}, is_data=True)
     if step.config != observed.config:
         changes = {"metadata": {"annotations": {"config": json.dumps(step.config)}}}
         await client.patch(ENDPOINTS, f"{names.scope}-config", changes, names.namespace)
-    try:
-        server = _if_ours(await client.get(SECRETS, names.server_secret, names.namespace), names)
-    except NotFoundError:
-        secret = credentials.server_secret(names, it.context.clock.now())
-        server = await _create_kept(client, SECRETS, names, names.server_secret, secret)
+    server = await own(SECRETS, credentials.server_secret(names, it.context.clock.now()), is_data=True)
     await own(SECRETS, credentials.application_secret(names, server))
     for ordinal in step.ordinals:
         if names.claim(ordinal) not in observed.claims:
-            with suppress(NotFoundError):  # a StatefulSet would use any claim of that name
-                _if_ours(await client.get(PERSISTENTVOLUMECLAIMS, names.claim(ordinal), names.namespace), names)
+            await _check_claim(client, names, names.claim(ordinal))
     spec = manifests.stateful_set_spec(it.obj, step.ordinals, observed.stateful_set)
     await own(STATEFULSETS, {"kind": "StatefulSet", "spec": spec})
 
 
-async def _create_kept(client: Client, resource: Resource, names: Names, name: str, content: Obj) -> Obj:
-    """Create an object without an owner, which stays with the data."""
-    metadata = {"name": name, "labels": names.labels}
-    try:
-        return await client.create(resource, {"metadata": metadata, **content}, names.namespace)
-    except AlreadyExistsError:
-        return _if_ours(await client.get(resource, name, names.namespace), names)
-
-
-def _if_ours(obj: Obj, names: Names) -> Obj:
-    if labels_of(obj).get(SCOPE_LABEL) != names.scope:
-        title = f"{obj['kind']} {obj['metadata']['name']}"
-        raise TemporaryError(f"{title} already exists, and this operator has not created it")
-    return obj
+async def _check_claim(client: Client, names: Names, name: str) -> None:
+    """Raise TemporaryError for a user's claim, because a StatefulSet uses any claim of that name."""
+    with suppress(NotFoundError):
+        claim = await client.get(PERSISTENTVOLUMECLAIMS, name, names.namespace)
+        if labels_of(claim).get(SCOPE_LABEL) != names.scope:
+            raise TemporaryError(f"PersistentVolumeClaim {name} already exists, and this operator has not created it")
 
 
 async def _change_instances(it: Handling[Obj], step: Plan) -> None:

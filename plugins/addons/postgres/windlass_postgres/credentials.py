@@ -60,7 +60,8 @@ def server_secret(names: Names, now: datetime) -> Obj:
         "tls.crt": instance.sign(authority_key, hashes.SHA256()).public_bytes(pem),
         "tls.key": key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()),
     }
-    return {"data": {name: base64.b64encode(value).decode() for name, value in data.items()}}
+    encoded = {name: base64.b64encode(value).decode() for name, value in data.items()}
+    return {"kind": "Secret", "metadata": {"name": names.server_secret}, "data": encoded}
 
 
 def application_secret(names: Names, server: ObjView) -> Obj:

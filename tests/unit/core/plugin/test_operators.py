@@ -337,3 +337,41 @@ def test_a_reconcile_handler_with_a_timer_runs_once_for_each_interval(start):
     cluster.apply(backup())
     cluster.advance(25)
     assert len(calls) == 3
+
+
+def counting(start, **options):
+    """Start an operator that wants another ConfigMap in each call. Return the cluster, and what `own` has returned."""
+    operator = Operator("backups", BACKUPS, owns=[CONFIGMAPS])
+    seen = []
+
+    @operator.timer(seconds=10)
+    async def count(it):
+        manifest = {"kind": "ConfigMap", "metadata": {"name": "count"}, "data": {"calls": str(len(seen))}}
+        seen.append((await it.own(CONFIGMAPS, manifest, **options))["data"]["calls"])
+
+    cluster = start(operator)
+    cluster.apply(backup())
+    cluster.advance(11)
+    return cluster, seen
+
+
+@pytest.mark.parametrize("keep", [False, True])
+@pytest.mark.parametrize(("once", "expected"), [(False, ["0", "1", "2"]), (True, ["0", "0", "0"])])
+def test_an_object_passes_to_its_owner_s_successor_and_to_no_other(start, keep, once, expected):
+    cluster, seen = counting(start, keep=keep, once=once)
+    cluster.delete("backups", "one")
+    (successor,) = cluster.apply(backup())
+    cluster.apply(backup("two"))
+    cluster.advance(1)
+    assert seen == expected
+    references = cluster.get("configmaps", "count")["metadata"].get("ownerReferences", [])
+    assert [reference["uid"] for reference in references] == ([] if keep else [successor["metadata"]["uid"]])
+    assert "ConfigMap count already exists, and belongs to Backup one" in failures(cluster)[0]
+
+
+def test_a_user_s_object_does_not_count_as_created_once(start):
+    cluster, _ = counting(start, keep=True, once=True)
+    cluster.delete("configmaps", "count")
+    cluster.apply(settings("count", "", calls="mine"))
+    cluster.advance(10)
+    assert "this operator has not created it" in failures(cluster)[0]

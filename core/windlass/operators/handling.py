@@ -113,6 +113,15 @@ class Watch:
     relevant: Callable[[Any], object] | None
 
 
+@dataclass(frozen=True, slots=True)
+class ObjectGauge:
+    """The arguments of `Operator.gauge`."""
+
+    name: str
+    description: str
+    value_of: Callable[[Any], float | None]
+
+
 @dataclass(slots=True)
 class Handlers:
     """An operator's handlers, in the order of their declaration. Each timer has its interval in seconds."""
@@ -123,6 +132,7 @@ class Handlers:
     reconcile: list[Handler[Any]] = field(default_factory=list)
     timers: list[tuple[float, Handler[Any]]] = field(default_factory=list)
     watches: list[Watch] = field(default_factory=list)
+    gauges: list[ObjectGauge] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)

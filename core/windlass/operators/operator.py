@@ -7,10 +7,11 @@ from typing import Any, Generic
 
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjectT, ObjView
-from windlass.operators.handling import Handler, Handlers, Settings, Watch
+from windlass.operators.handling import Handler, Handlers, ObjectGauge, Settings, Watch
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
+METRIC_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
 class Operator(Generic[ObjectT]):
@@ -95,6 +96,16 @@ class Operator(Generic[ObjectT]):
         result. Both functions get cached objects, so they must not change them, and must not block.
         """
         self._handlers.watches.append(Watch(resource, name_of, label_selector, relevant))
+
+    def gauge(self, name: str, description: str, value_of: Callable[[ObjectT], float | None]) -> None:
+        """Export a Prometheus gauge from the leading manager, with the labels `namespace` and `name` of each object.
+
+        At each scrape, `value_of` gets the cached objects, so it must not change them, and must not block. An object
+        for which it returns None has no series.
+        """
+        if not METRIC_NAME.fullmatch(name) or name in (gauge.name for gauge in self._handlers.gauges):
+            raise ValueError(f"operator {self.name}: gauge {name!r}: use a unique name of letters, digits and `_`")
+        self._handlers.gauges.append(ObjectGauge(name, description, value_of))
 
     def registration(self) -> ControllerRegistration:
         """Return the item for `register_controllers`."""

@@ -28,10 +28,12 @@ from windlass.client import own_key, split_key
 from windlass.errors import NotFoundError
 from windlass.operators import marks
 from windlass.operators.calling import HandlerCalls, subject_of
+from windlass.operators.gauges import Gauges
 from windlass.operators.handling import Handler, Handlers, Handling, PermanentError, Settings, TemporaryError, Watch
 from windlass.operators.owning import Applied
 from windlass.operators.workers import Workers
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass.serving.process_metrics import exporting
 
 JSON_PATCH = "application/json-patch+json"
 
@@ -97,10 +99,15 @@ class OperatorRunner:
             self._workers.loop.feed(informer, self._owner_keys, optional=True)
         for watch in handlers.watches:
             self._feed_from(watch)
+        self._gauges = Gauges(handlers.gauges, self._selected)
 
     async def run(self) -> None:
         """Run until cancelled."""
-        await outside_plugin(self._workers.run())  # only the handlers are the plugin's code
+        with exporting(self._gauges):
+            await outside_plugin(self._workers.run())  # only the handlers are the plugin's code
+
+    def _selected(self) -> list[Obj]:
+        return [obj for obj in self._objects.list() if self._selector.matches(labels_of(obj))]
 
     def _owner_keys(self, owned: Obj) -> list[str]:
         reference = get_controller_of(owned)

@@ -27,7 +27,10 @@ SECTIONS = {
 def declared(source):
     for call in (node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)):
         kind = KINDS.get(getattr(call.func, "id", "").removesuffix("MetricFamily"))
-        if kind and len(call.args) >= 2:
+        if getattr(call.func, "id", "") == "gauge":  # of an Operator
+            name, description = map(ast.literal_eval, call.args[:2])
+            yield f"`{name}`", "gauge", "`namespace`, `name`", f"{description}."
+        elif kind and len(call.args) >= 2:
             keywords = [one.value for one in call.keywords if one.arg in ("labels", "labelnames")]
             name, description, labels = [*map(ast.literal_eval, [*call.args, *keywords]), ()][:3]
             name = name.removesuffix("_total") + "_total" if kind == "counter" else name
@@ -38,7 +41,7 @@ def render():
     rows = {title: [] for title in SECTIONS}
     for path in (path for part in ("core", "hostagent", "plugins") for path in (ROOT / part).rglob("*.py")):
         source = path.read_text(encoding="utf-8")
-        for row in declared(source) if "prometheus_client" in source else ():
+        for row in declared(source) if "prometheus_client" in source or "operator.gauge" in source else ():
             titles = [one for one, folders in SECTIONS.items() if str(path.relative_to(ROOT)).startswith(folders)]
             assert titles, f"add the folder of {path} to SECTIONS"
             rows[titles[0]].append(row)

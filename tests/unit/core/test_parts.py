@@ -6,6 +6,7 @@ import logging
 import subprocess
 import sys
 import threading
+from contextlib import ExitStack
 
 import pytest
 from prometheus_client import REGISTRY, Gauge
@@ -14,7 +15,7 @@ from windlass import parts
 from windlass.aio import liveness
 from windlass.config.cluster_plugins import NODE_VARIABLE, own_node
 from windlass.logs import configure_logging
-from windlass.serving.process_metrics import ProcessMetrics
+from windlass.serving.process_metrics import ProcessMetrics, exporting
 
 
 @pytest.fixture
@@ -101,6 +102,17 @@ def test_the_metric_of_one_server_is_served_once(servers):
     finally:
         REGISTRY.unregister(gauge)
     assert having == ["hostagent"]
+
+
+def test_an_exported_collector_is_served_by_its_server_while_it_is_exported(servers):
+    def having():
+        served = {name: run_in(part, ProcessMetrics).collect() for name, part in servers.items()}
+        return [name for name in served if "exported" in {family.name for family in served[name]}]
+
+    with ExitStack() as stack:
+        run_in(servers["manager"], stack.enter_context, exporting(Gauge("exported", "A metric", registry=None)))
+        assert having() == ["manager"]
+    assert having() == []
 
 
 @pytest.mark.long

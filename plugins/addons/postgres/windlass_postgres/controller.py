@@ -22,9 +22,8 @@ from windlass.apis.resources import (
 from windlass.client import Client
 from windlass.objects import labels_of
 from windlass.operators import Handling, Operator, TemporaryError
-from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_postgres import credentials, manifests
-from windlass_postgres.metrics import exporting
+from windlass_postgres.metrics import add_gauges
 from windlass_postgres.names import DATABASES, SCOPE_LABEL, Names, database_of
 from windlass_postgres.observing import Observed, pod_state, record_state
 from windlass_postgres.planning import Plan, plan
@@ -47,19 +46,7 @@ operator = Operator("postgres", DATABASES, owns=OWNED)
 operator.watch(PODS, database_of, label_selector=SCOPE_LABEL, relevant=pod_state)
 operator.watch(ENDPOINTS, database_of, label_selector=SCOPE_LABEL, relevant=record_state)
 operator.watch(PERSISTENTVOLUMECLAIMS, database_of, label_selector=SCOPE_LABEL)
-
-
-class PostgresController:
-    """The operator, with its metrics."""
-
-    def __init__(self, context: ControllerContext) -> None:
-        self._databases = context.informers.informer(DATABASES)
-        self._operator = operator.registration().build(context)
-
-    async def run(self) -> None:
-        """Run until cancelled."""
-        with exporting(self._databases.list):
-            await self._operator.run()
+add_gauges(operator)
 
 
 @operator.reconcile

@@ -22,7 +22,7 @@ def register_controllers() -> Sequence[ControllerRegistration]:
     """Register the operator."""
 
     def build(context: Any) -> Any:
-        return resolve_name("windlass_postgres.controller:PostgresController")(context)
+        return resolve_name("windlass_postgres.controller:operator").registration().build(context)
 
     return [ControllerRegistration("postgres", build)]
 

@@ -11,6 +11,7 @@ from tests.support.manual import text_of
 from windlass import Resource, hookimpl
 from windlass.apis.resources import CONFIGMAPS
 from windlass.operators import Operator, PermanentError, TemporaryError, owning
+from windlass.serving.process_metrics import ProcessMetrics
 
 BACKUPS = Resource("example.org", "v1", "backups")
 PAGE = "extend/operators.md#controllers-as-handlers"
@@ -375,3 +376,24 @@ def test_a_user_s_object_does_not_count_as_created_once(start):
     cluster.apply(settings("count", "", calls="mine"))
     cluster.advance(10)
     assert "this operator has not created it" in failures(cluster)[0]
+
+
+def test_a_gauge_has_a_series_for_each_object_with_a_value(start):
+    operator = Operator("backups", BACKUPS, label_selector="!ignored")
+    operator.gauge(
+        "backup_share", "One byte's share", lambda one: None if one["spec"]["size"] < 0 else 1 / one["spec"]["size"]
+    )
+    cluster = start(operator)
+    cluster.apply(backup(size=2), backup("none", -1), backup("failing", 0), backup("other", labels={"ignored": "yes"}))
+
+    def series():
+        cluster.advance(1)
+        (family,) = (family for family in ProcessMetrics().collect() if family.name == "backup_share")
+        return [(sample.labels, sample.value) for sample in family.samples]
+
+    assert series() == [({"namespace": "default", "name": "one"}, 0.5)]
+    cluster.delete("backups", "one")
+    assert series() == []
+    for name in ("backup_share", "backup-share"):
+        with pytest.raises(ValueError, match="unique name"):
+            operator.gauge(name, "", len)

@@ -9,7 +9,7 @@ import pytest
 from tests.support.postgres import BACKUP, NAMES, PRIMARY, STALLED, STANDBY, observed
 from windlass.objects import apply_merge_patch
 from windlass_postgres.checks import examine
-from windlass_postgres.metrics import DatabaseMetrics, values_of
+from windlass_postgres.metrics import add_gauges
 from windlass_postgres.names import ARCHIVE_REPORT
 from windlass_postgres.status import hopeless_standbys, status_of
 
@@ -19,6 +19,16 @@ CLUSTER = SimpleNamespace(age=lambda _obj: 3600, seconds_since=lambda _time: 0)
 
 def reported(state):
     return apply_merge_patch(state.database, {"status": status_of(state, NOW)})
+
+
+def values_of(database):
+    values = {}
+
+    def gauge(name, _description, value_of):
+        values[name.removeprefix("windlass_postgres_")] = value_of(database)
+
+    add_gauges(SimpleNamespace(gauge=gauge))
+    return values
 
 
 @pytest.mark.parametrize(
@@ -50,9 +60,8 @@ def test_a_failing_archive_is_reported_with_the_wal_that_waits():
     state.pods[NAMES.pod(0)]["metadata"]["annotations"][ARCHIVE_REPORT] = json.dumps(report)
     (problem,) = examine(reported(state), CLUSTER)
     assert (problem.reason, problem.evidence) == ("ArchiveFailing", ["permission denied", "WAL that waits: 32Mi"])
-    samples = {one.name: one.samples[0].value for one in DatabaseMetrics(lambda: [reported(state)]).collect()}
-    assert samples["windlass_postgres_archive_failing"] == 1
-    assert samples["windlass_postgres_archive_waiting_bytes"] == 32 << 20
+    values = values_of(reported(state))
+    assert (values["archive_failing"], values["archive_waiting_bytes"]) == (True, 32 << 20)
 
 
 def test_a_stall_counts_from_its_start():

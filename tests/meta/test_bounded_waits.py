@@ -41,7 +41,6 @@ BOUNDED_ELSEWHERE = {
     "windlass_postgres/pod/instance.py check_version": "the pod's liveness probe ends it",
     "windlass_postgres/pod/instance.py set_up": "the pod's liveness probe ends it",
     "windlass_postgres/pod/load_dump.py main": "an import may take hours, and its user waits for it",
-    "windlass_postgres/sessions.py run_in_primary": "the user ends a session",
 }
 
 

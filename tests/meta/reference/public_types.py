@@ -26,7 +26,7 @@ MODULES = (
     "testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.replay "
     "windlass_dashboard windlass_diagnosis windlass_images.public windlass_hostlib.workers "
-    "windlass_runtime.executor windlass_cluster.join_tokens windlass_cli.draining"
+    "windlass_runtime.executor windlass_cluster.join_tokens windlass_cli.draining windlass_cli.public"
 )
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 RESOURCES = "windlass.apis.resources"

@@ -1,7 +1,7 @@
 """`windlass postgres`."""
 
+import os
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
@@ -23,6 +23,7 @@ from windlass_postgres.names import APPLICATION, DATABASES, SCRIPTS, Names
 from windlass_postgres.repositories import use_repository
 from windlass_postgres.sessions import run_in_primary
 
+STDIN = 0
 FLUSH_ARCHIVE = (
     "psql -qU postgres -o /dev/null -c 'SET synchronous_commit = local' -c 'SELECT pg_current_xact_id()' "
     "&& pgbackrest check"
@@ -130,7 +131,8 @@ def list_databases(scope: Scope) -> None:
 @role_option
 def psql(scope: Scope, name: str, arguments: Sequence[str], role: str) -> None:
     """Run psql in the primary. Its own arguments follow `--`."""
-    sys.exit(run_in_primary(scope, name, ["psql", f"--username={role}", f"--dbname={APPLICATION}", *arguments]))
+    command = ["psql", f"--username={role}", f"--dbname={APPLICATION}", *arguments]
+    sys.exit(run_in_primary(scope, name, command, stdin=STDIN, terminal=os.isatty(STDIN) and sys.stdout.isatty()))
 
 
 @_command("import")
@@ -148,7 +150,7 @@ def import_dump(scope: Scope, name: str, file: IO[bytes], role: str) -> None:
         if not size:
             raise ConfigError("the dump is empty")
         command = ["python3", f"{SCRIPTS}/load_dump.py", str(size), role]
-        if run_in_primary(scope, name, command, stdin=file):
+        if run_in_primary(scope, name, command, stdin=file.fileno()):
             raise WindlassError(
                 f"postgres/{name}: the import has failed. If the dump names owners, create it with "
                 "`pg_dump --format=custom`. If it creates extensions, add them first with `psql --superuser`"
@@ -164,7 +166,7 @@ def dump(scope: Scope, name: str, path: Path) -> None:
     command = ["pg_dump", "--username=postgres", "--format=custom", APPLICATION]
     try:
         with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.") as file:
-            if run_in_primary(scope, name, command, stdin=subprocess.DEVNULL, stdout=file):
+            if run_in_primary(scope, name, command, stdout=file):
                 raise WindlassError(f"postgres/{name}: pg_dump has failed, and {path} is unchanged")
             Path(file.name).replace(path)
     except OSError as error:
@@ -214,7 +216,7 @@ def restore(scope: Scope, source: str, name: str, repository: str, timeout: floa
 
 def _flush_archive(scope: Scope, name: str) -> None:
     with suppress(WindlassError):
-        if not run_in_primary(scope, name, ["sh", "-c", FLUSH_ARCHIVE], stdin=subprocess.DEVNULL):
+        if not run_in_primary(scope, name, ["sh", "-c", FLUSH_ARCHIVE]):
             return
     click.echo(f"warning: the archive may lack the last commits of postgres/{name}", err=True)
 

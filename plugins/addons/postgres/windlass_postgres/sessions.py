@@ -1,17 +1,13 @@
-"""Runs a program in a database's primary, with `windlass exec`."""
+"""Runs a program in a database's primary."""
 
-import subprocess
-import sys
 from collections.abc import Sequence
 from typing import IO
 
-import click
-from click.core import ParameterSource
-
 from windlass import WindlassError
-from windlass.apis.resources import ENDPOINTS
+from windlass.apis.resources import ENDPOINTS, PODS
 from windlass.commands import Scope
 from windlass.objects import annotations_of
+from windlass_cli.public import run_in_container
 from windlass_postgres.names import CONTAINER, DATABASES, Names
 
 
@@ -30,19 +26,10 @@ def run_in_primary(
     name: str,
     command: Sequence[str],
     *,
-    stdin: IO[bytes] | int | None = None,
-    stdout: IO[bytes] | int | None = None,
+    stdin: int | None = None,
+    stdout: IO[bytes] | None = None,
+    terminal: bool = False,
 ) -> int:
-    """Return the program's exit status. It gets a terminal if it has this process's streams, and they are one."""
-    context = click.get_current_context()
-    given = context.params
-    options = [f"--{key}={given[key]}" for key in ("kubeconfig", "context") if given[key]]
-    if context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE:
-        options.append(f"--data-dir={given['data_dir'].root}")
-    if stdin is None and stdout is None and sys.stdin.isatty() and sys.stdout.isatty():
-        options.append("--tty")
-    if stdin != subprocess.DEVNULL:
-        options.append("--stdin")
-    target = [f"--namespace={scope.namespace}", f"--container={CONTAINER}", primary_of(scope, name)]
-    line = [sys.executable, "-P", "-m", "windlass.cli", "exec", *options, *target, "--", *command]
-    return subprocess.run(line, stdin=stdin, stdout=stdout, check=False).returncode  # noqa: S603 - no shell
+    """Return the program's exit status. The options are those of `run_in_container`. Raises WindlassError."""
+    pod = scope.get(PODS, primary_of(scope, name))
+    return run_in_container(scope, pod, CONTAINER, command, stdin=stdin, stdout=stdout, terminal=terminal)

@@ -50,7 +50,8 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
 ) -> int:
     """Run a command in a container, and return its exit code. Without a command, attach to the container, and return 0.
 
-    `stdin` is the file descriptor to pass, and `stdout` replaces this process's. Raises WindlassError.
+    `stdin` is the file descriptor to pass, and `stdout` replaces this process's. `terminal` needs the main thread,
+    and a terminal as this process's standard input. Raises WindlassError.
     """
     streams = {"stdin": stdin is not None, "stdout": has_output, "stderr": has_output and not terminal, "tty": terminal}
     params = [

@@ -1,12 +1,13 @@
 """`windlass postgres` against an API server. tests/simulation/test_postgres.py has the commands that need a database."""
 
 import base64
+import os
 
 import pytest
 
 from tests.support.command_line import install_commands, run_windlass
 from tests.support.postgres import NAMES, database
-from windlass_postgres import images, plugin
+from windlass_postgres import images, plugin, sessions
 from windlass_postgres.repositories import namespace_secret
 
 pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
@@ -70,3 +71,24 @@ def test_a_namespace_never_gets_the_repository_s_password():
     first, second = (namespace_secret(data, namespace) for namespace in ("a", "b"))
     assert set(first) == {"password", "AWS_ACCESS_KEY_ID"}
     assert len({first["password"], second["password"], data["password"]}) == 3
+
+
+@pytest.mark.windlass(plugins=[plugin], nodes=1)
+def test_programs_run_in_the_instance_that_has_the_lease(postgres, windlass_cluster, tmp_path, monkeypatch):
+    cluster = windlass_cluster
+    cluster.apply(database(instances=1, image="postgres"))
+    cluster.wait_for("pods", NAMES.pod(0), lambda pod: pod["status"]["phase"] == "Running")
+    assert "has no primary" in postgres("psql shop").stderr
+    cluster.patch("endpoints", NAMES.scope, {"metadata": {"annotations": {"leader": NAMES.pod(0)}}})
+    dump = tmp_path / "shop.dump"
+    assert postgres(f"dump shop {dump}").exit_code == 0  # a simulated container accepts any command
+
+    def run_in_container(_scope, pod, _container, command, *, stdin, **_options):
+        received.append((pod["metadata"]["name"], command[-2], os.read(stdin, 100)))
+        return 0
+
+    received = []
+    monkeypatch.setattr(sessions, "run_in_container", run_in_container)
+    dump.write_bytes(b"SELECT 1")
+    assert postgres(f"import shop {dump}").exit_code == 0
+    assert received == [(NAMES.pod(0), "8", b"SELECT 1")]

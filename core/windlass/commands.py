@@ -21,6 +21,7 @@ from windlass.signatures import signature_of
 if TYPE_CHECKING:
     from windlass.cli.commit import commit_of
     from windlass.cli.manifest_files import read_files
+    from windlass.cli.preparing import prepare_objects
     from windlass.cli.questions import confirm, is_interactive, prompt_secret
     from windlass.cli.results import show_results
     from windlass.cli.submission import read_submission, submission_options
@@ -57,6 +58,7 @@ __all__ = [
     "log_level_option",
     "parse_targets",
     "plugin_options",
+    "prepare_objects",
     "prompt_secret",
     "read_files",
     "read_submission",
@@ -69,6 +71,7 @@ __all__ = [
 _MODULES = {
     "cli.commit": "commit_of",
     "cli.manifest_files": "read_files",
+    "cli.preparing": "prepare_objects",
     "cli.questions": "confirm is_interactive prompt_secret",
     "cli.results": "show_results",
     "cli.submission": "read_submission submission_options",

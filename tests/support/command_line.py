@@ -45,11 +45,12 @@ def words_of(arguments):
     return shlex.split(arguments) if isinstance(arguments, str) else [str(word) for word in arguments]
 
 
-def install_commands(extension, folder, monkeypatch):
-    """Give `windlass` the commands of an extension, which the root distribution leaves out."""
+def install_commands(extension, folder, monkeypatch, hooks=()):
+    """Give `windlass` the commands and other `hooks` of an extension, which the root distribution leaves out."""
     if metadata.entry_points(group=GROUP, name=f"windlass-{extension}"):  # test_as_third_parties.py installs its wheel
         return
-    (folder / f"{extension}_command.py").write_text(f"from windlass_{extension}.plugin import register_commands\n")
+    imported = ", ".join(("register_commands", *hooks))
+    (folder / f"{extension}_command.py").write_text(f"from windlass_{extension}.plugin import {imported}\n")
     monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(folder))
     # The probe would cost a process for each command.
     monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)

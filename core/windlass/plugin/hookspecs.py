@@ -200,6 +200,17 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 
 
 @hookspec
+def register_preparers() -> Sequence[DriverRegistration]:
+    """Return `Preparer` builders. Runs in `windlass apply` and `windlass compose`. See docs/extend/plugins.md.
+
+    Each is named after a custom resource as `KIND.GROUP`, and is built only to apply an object of that kind. `build`
+    receives a `DriverContext`.
+
+    Example: `plugins/addons/postgres`.
+    """
+
+
+@hookspec
 def register_trace_formats() -> Sequence[DriverRegistration]:
     """Return `TraceFormat` builders. Runs in `windlass replay`, which gives each file to the first that claims it.
 

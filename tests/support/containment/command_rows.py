@@ -46,6 +46,25 @@ async def trace_format(cell):
     assert await named_while_running(cell, replay) is None
 
 
+@row("register_preparers")
+async def preparer(cell):
+    async def prepare(_client, _obj, _report):
+        return await cell.misbehave_async()
+
+    built = SimpleNamespace(prepare=prepare)
+    plugins = cell.load(register_preparers=lambda: [DriverRegistration("Bad.example.org", lambda _context: built)])
+    (guarded,) = plugins.build_all(hookspecs.register_preparers, {}).values()
+
+    async def apply():
+        with suppress(WindlassError):
+            await guarded.prepare(None, {}, print)
+
+    running = asyncio.create_task(apply())
+    await cell.expect_named(unless=("wrong-type",))  # it has no result
+    running.cancel()
+    await asyncio.wait([running])
+
+
 @row("register_restore_rules")
 async def restore_rules(cell):
     bad = RestoreRules("bad", save=lambda _data_dir: cell.misbehave())

@@ -16,6 +16,7 @@ from windlass.cli.kubectl.spelling import KubectlCommand, dry_run_value
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.manifest_files import parse_files, path_options
 from windlass.cli.options import data_dir_option
+from windlass.cli.preparing import prepare_submission
 from windlass.cli.results import json_output, show_results
 from windlass.cli.submission import Submission, read_submission, submission_options
 from windlass.cli.terminal import report
@@ -111,6 +112,15 @@ def apply(  # noqa: PLR0913 - one per option
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
         with ExitStack() as cleanup:
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
+            if not dry_run:
+                prepare_submission(
+                    connection,
+                    submission,
+                    data_dir,
+                    namespace=namespace,
+                    force=force_conflicts,
+                    field_manager=field_manager,
+                )
             try:
                 results.extend(connection.run_without_loop(partial(submit, submission=submission)))
             except KeyboardInterrupt:

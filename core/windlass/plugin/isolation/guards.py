@@ -60,6 +60,7 @@ _BY_SPEC: Mapping[Callable[[], object], Guard] = {
     hookspecs.register_authorizers: _wrapped_in(NamedAuthorizer),
     hookspecs.register_admission_plugins: _wrapped_in(GuardedAdmission),
     hookspecs.register_manifest_formats: partial(_driver, "windlass.plugin.formats:ManifestFormat", _IN_FORMATS),
+    hookspecs.register_preparers: partial(_driver, "windlass.plugin.interfaces.preparer:Preparer", _FOR_FILES),
     hookspecs.register_trace_formats: partial(_driver, "windlass.plugin.traces:TraceFormat", _FOR_FILES),
     hookspecs.register_schedulers: guarded_factory,
     hookspecs.register_scheduler_plugins: _wrapped_in(GuardedMethods),

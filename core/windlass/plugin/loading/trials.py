@@ -25,6 +25,7 @@ from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.dns import DnsDriver
 from windlass.plugin.interfaces.lifecycle import ContainerListener
 from windlass.plugin.interfaces.metrics import MetricsSource
+from windlass.plugin.interfaces.preparer import Preparer
 from windlass.plugin.interfaces.pulls import ImageProvider
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.introspection import SPECS
@@ -52,6 +53,7 @@ MANDATORY: Mapping[str, Sequence[type]] = {
     hookspecs.register_controllers.__name__: (Controller,),
     hookspecs.register_challenge_solvers.__name__: (ChallengeSolver,),
     hookspecs.register_manifest_formats.__name__: (ManifestFormat,),
+    hookspecs.register_preparers.__name__: (Preparer,),
     hookspecs.register_trace_formats.__name__: (TraceFormat,),
     ADMISSION: protocols_of(ADMISSION),
 }

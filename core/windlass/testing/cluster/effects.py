@@ -22,11 +22,12 @@ NEVER_BUILT = {
     "stores": "the API server uses the store memory; test it with its conformance suite",
 }
 OUTSIDE_CLUSTER = dict.fromkeys(
-    ("commands", "prerequisites", "trace_formats", "restore_rules"), "only the `windlass` command uses it"
+    ("commands", "preparers", "prerequisites", "trace_formats", "restore_rules"), "only the `windlass` command uses it"
 )
 """No test expects these in a cluster, so they are reported only for a plugin that has nothing else."""
 PASSIVE_HOOKS = {
     "register_commands",
+    "register_preparers",
     "register_prerequisites",
     "register_trace_formats",
     "register_restore_rules",

@@ -10,15 +10,15 @@ import json
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from importlib.util import find_spec
 from pathlib import Path
-from pkgutil import resolve_name
 
 from windlass import Obj
 from windlass.client.manifests import ApplySet, ReleaseOptions, apply_manifests
 from windlass.objects import annotations_of
 from windlass.plugin.formats import Conversion, FormatRequest
+from windlass.plugin.interfaces.compose_keys import ComposeKey
 from windlass_compose.facts.images import pull_images, resolve_images, services_in
 from windlass_compose.facts.inspection import Inspection
 from windlass_compose.facts.neighbours import Neighbourhood, read_neighbourhood
@@ -37,8 +37,8 @@ from windlass_compose.project_files import load
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares
 from windlass_compose.translation import SERVICE_LABEL, Translation, TranslationError, namespace_of, translate
-from windlass_compose.translation.databases import databases_of
 from windlass_compose.translation.inputs import Facts
+from windlass_compose.translation.plugin_keys import has_plugin_keys
 from windlass_compose.translation.takeover.containers import as_if_stopped, way_back
 from windlass_compose.translation.warnings import record_warnings
 from windlass_compose.uploads import NOT_UPLOADED, upload
@@ -68,7 +68,7 @@ class Rehearsal:
     neighbours: NeighbourCheck
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Converter:
     """Converts a loaded project, or prepares its images. With `only`, it builds and pulls for just those services.
 
@@ -149,7 +149,7 @@ class Converter:
         self._check_builder()
         if images or not facts.deployed.workloads:
             await self._prepare_namespace(conversion)
-        await self._provide_database_image()
+        await self._prepare_for_plugins(translation.manifests)
         built: dict[str, Inspection] = {}
         if images:
             images = await self._build(reused, built)
@@ -232,6 +232,7 @@ class Converter:
         project = self.project
         request = self.request
         local = LocalFiles(Path(project.directory), project.variables) if request.is_local else None
+        facts = replace(facts, plugin_keys=self._plugin_keys)
         try:
             return translate(project.model, namespace=request.namespace, images=images, local=local, facts=facts)
         except TranslationError as error:
@@ -277,11 +278,20 @@ class Converter:
         renewed = [service.name for service in applied if "*" in renewed or service.name in renewed]
         return replace(facts, images=images, renewed=renewed, is_preliminary=False), warnings
 
-    async def _provide_database_image(self) -> None:
-        """Let the extension build its image at the first use. Without it here, `why` reports a missing image."""
-        is_needed = any(not (spec or {}).get("image") for spec in databases_of(self.project.model).values())
-        if is_needed and self.request.may_write and self.request.client and find_spec("windlass_postgres"):
-            await resolve_name("windlass_postgres.images:provide_image")(self.request.client, self._namespace)
+    @cached_property
+    def _plugin_keys(self) -> Sequence[ComposeKey]:
+        if not has_plugin_keys(self.project.model):
+            return ()
+        from windlass_compose.third_parties import find_keys  # noqa: PLC0415 - few projects need the plugins
+
+        return find_keys(self.request)
+
+    async def _prepare_for_plugins(self, manifests: Sequence[Obj]) -> None:
+        """Let plugins provide their images now, because an init container's is pulled with the services'."""
+        if self._plugin_keys:
+            from windlass_compose.third_parties import prepare  # noqa: PLC0415 - as above
+
+            await prepare(self.request, manifests)
 
     def _check_builder(self) -> None:
         if self._unbuilt and find_spec("windlass_images") is None:

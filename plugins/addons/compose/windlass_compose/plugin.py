@@ -13,6 +13,7 @@ from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass.plugin.open_routes import OpenRoute
+from windlass_compose import hooks
 from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
 from windlass_compose.command_table import COMMANDS
 from windlass_compose.dashboard.route import PATH, ProjectsRoute
@@ -48,6 +49,13 @@ class ComposeFormat:
         from windlass_compose import conversion  # noqa: PLC0415
 
         return await conversion.convert(request)
+
+
+@hookimpl
+def add_hooks(pluginmanager: Any) -> None:
+    """Declare `register_compose_keys`."""
+    pluginmanager.add_hookspecs(hooks)
+    hooks.Hooks.relay = pluginmanager.hook
 
 
 @hookimpl

@@ -1,10 +1,11 @@
 """Builds the extension's image on the user's machine, and pushes it to a namespace."""
 
+from collections.abc import Callable
 from pathlib import Path
 
 import click
 
-from windlass import NotFoundError, WindlassError
+from windlass import NotFoundError, ObjView, WindlassError
 from windlass.client import Client
 from windlass_images.public import push_dockerfile
 from windlass_postgres.names import IMAGE
@@ -23,9 +24,18 @@ async def build_image(client: Client, namespace: str) -> str:
 
 
 async def provide_image(client: Client, namespace: str) -> None:
-    """Build the image unless the namespace has it. Compose calls this too."""
+    """Build the image unless the namespace has it."""
     name, _, tag = IMAGE.partition(":")
     try:
         await client.raw("HEAD", f"/v2/{namespace}/{name}/manifests/{tag}")
     except NotFoundError:
         await build_image(client, namespace)
+
+
+class ImagePreparer:
+    """A `Preparer`."""
+
+    async def prepare(self, client: Client, obj: ObjView, report: Callable[[str], None]) -> None:  # noqa: ARG002 - Docker prints its progress
+        """Provide the default image for a database that uses it."""
+        if not obj["spec"].get("image"):
+            await provide_image(client, obj["metadata"]["namespace"])

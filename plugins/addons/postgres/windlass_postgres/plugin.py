@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from pkgutil import resolve_name
 from typing import Any
 
-from windlass import CommandRegistration, ControllerRegistration, hookimpl
+from windlass import CommandRegistration, ControllerRegistration, DriverRegistration, hookimpl
 from windlass.plugin.interfaces.restore import RestoreRules
-from windlass_postgres.names import PLUGIN
+from windlass_postgres.names import GROUP, PLUGIN
 
 windlass_hookspec_versions = (1,)
 
@@ -32,6 +32,18 @@ def register_commands() -> Sequence[CommandRegistration]:
     """Register `windlass postgres`."""
     target = "windlass_postgres.commands:postgres"
     return [CommandRegistration("postgres", target, "Create and use PostgreSQL databases.", "applications")]
+
+
+@hookimpl
+def register_preparers() -> Sequence[DriverRegistration]:
+    """Build the image for a namespace's first database."""
+    return [DriverRegistration(f"Postgres.{GROUP}", lambda _: resolve_name("windlass_postgres.images:ImagePreparer")())]
+
+
+@hookimpl(optionalhook=True)
+def register_compose_keys() -> Sequence[Any]:
+    """Register `postgres` and `database`."""
+    return list(resolve_name("windlass_postgres.compose:KEYS"))
 
 
 @hookimpl(optionalhook=True)

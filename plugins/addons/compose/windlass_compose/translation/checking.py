@@ -2,18 +2,18 @@
 
 from typing import Any
 
+from windlass.plugin.interfaces.compose_keys import ComposeKey
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.keys import KEYS, NAMED, Treatment
 
 PARENTS = {path.rpartition(".")[0] for path in KEYS}
 EXTENSION = "x-windlass"
+EMPTY: tuple[object, ...] = (None, {}, [])
 TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     EXTENSION: ((dict,), "a mapping"),
     "host": ((str, list), "a DNS name, or a list of them"),
     "port": ((int, str), "a number"),
     "pull_secret": ((str,), "the name of a Secret"),
-    "postgres": ((dict,), "a mapping from names to databases"),
-    "database": ((str,), "the name of a database in `x-windlass.postgres`"),
     "traefik": ((bool,), "true or false"),
     "host_path": ((bool,), "true or false"),
     "storage": ((str,), "node, claim, copy or writable-copy"),
@@ -28,6 +28,11 @@ def check_keys(project: Project) -> None:
     _check_content(project, project.model, "", "")
 
 
+def path_of(key: ComposeKey) -> str:
+    """Return the path of a plugin's key, as in the table."""
+    return f"services.{EXTENSION}.{key.name}" if key.of_service else f"{EXTENSION}.{key.name}"
+
+
 def _check_content(project: Project, value: Any, path: str, shown: str) -> None:
     """Check a mapping, or a list of them. `path` is as in the table, and `shown` includes the user's names."""
     mappings = value if isinstance(value, list) else [value]
@@ -36,7 +41,7 @@ def _check_content(project: Project, value: Any, path: str, shown: str) -> None:
             continue
         for key, content in mapping.items():
             is_third_party = key.startswith("x-") and key != EXTENSION
-            if not is_third_party and content not in (None, {}, []):
+            if not is_third_party and content not in EMPTY:
                 _check_key(project, content, f"{path}.{key}".lstrip("."), f"{shown}.{key}".lstrip("."))
 
 
@@ -44,8 +49,10 @@ def _check_key(project: Project, value: Any, path: str, shown: str) -> None:
     rule = KEYS.get(path)
     is_extension = EXTENSION in path.split(".")
     if rule is None:
-        report = project.reject if is_extension else project.warn
-        report(shown, "Windlass does not know this key; correct or remove it")
+        if not is_extension:
+            project.warn(shown, "Windlass does not know this key; correct or remove it")
+        elif path not in map(path_of, project.facts.plugin_keys):
+            project.reject(shown, "Windlass does not know this key; correct or remove it, or install its plugin here")
         return
     if rule.treatment in (Treatment.WARNED, Treatment.REJECTED):
         report = project.warn if rule.treatment is Treatment.WARNED else project.reject

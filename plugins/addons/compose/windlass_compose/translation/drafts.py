@@ -119,6 +119,7 @@ class Draft:
     - `is_one_off`: it becomes a Job.
     - `stops_first`: an old pod must have stopped before a new one starts.
     - `writes`: it has a writable volume.
+    - `peers`: what a plugin's key lets it reach outside its networks.
     - `http_ports`: the ports to which Ingresses lead.
     - `host`, `guests`: the service in whose pod it runs, or the services that run in its pod.
     - `node`: the node that has its data, if it must run there.
@@ -132,6 +133,7 @@ class Draft:
     labels: dict[str, str] = field(default_factory=dict)
     annotations: dict[str, str] = field(default_factory=dict)
     objects: list[Obj] = field(default_factory=list)
+    peers: list[Obj] = field(default_factory=list)
     http_ports: list[int] = field(default_factory=list)
     is_one_off: bool = False
     stops_first: bool = False

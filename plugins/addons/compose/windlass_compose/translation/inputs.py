@@ -9,6 +9,7 @@ from typing import Protocol, Self
 
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
+from windlass.plugin.interfaces.compose_keys import ComposeKey
 from windlass_compose.translation.docker_facts import Docker
 from windlass_kinds.objects.local_storage import LOCAL_PROVISIONERS
 
@@ -223,6 +224,7 @@ class Facts:
     """New read-only paths of the project get spare copies."""
     limits_labels: bool = False
     """The project sets SELinux labels, and the namespace's Pod Security allows only those of `baseline`."""
+    plugin_keys: Sequence[ComposeKey] = ()
 
     def is_on(self, storage: Storage) -> bool:
         """Return whether this machine is the node of a real path."""

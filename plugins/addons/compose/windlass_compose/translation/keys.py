@@ -116,7 +116,6 @@ KEYS: dict[str, Rule] = {
     **_each("services.build", "isolation provenance sbom no_cache_filter", REMOVE),
     **_each("services.x-windlass", "host port pull_secret", OBEYED),
     "x-windlass": OBEYED,
-    **_each("", "x-windlass.postgres services.x-windlass.database", _obeyed("needs `windlass-postgres`")),
     **_each("", "x-windlass.traefik services.x-windlass.traefik", _obeyed("serves Traefik's routers")),
     **_each("services.depends_on", "condition required restart", OBEYED),
     **_each("services.healthcheck", "test disable interval timeout retries start_period start_interval", OBEYED),

@@ -16,7 +16,6 @@ from graphlib import CycleError, TopologicalSorter
 from windlass import Obj
 from windlass_compose.names import namespace_of
 from windlass_compose.translation.checking import check_keys
-from windlass_compose.translation.databases import add_database, database_manifests
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.editions import changed_services, earlier_editions, record_editions
 from windlass_compose.translation.health import add_readiness
@@ -28,6 +27,7 @@ from windlass_compose.translation.network.networks import add_networks, namespac
 from windlass_compose.translation.network.ports import add_waiting
 from windlass_compose.translation.network.presence import add_presence
 from windlass_compose.translation.placement import add_placement, colocate
+from windlass_compose.translation.plugin_keys import add_plugin_keys, plugin_manifests
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
@@ -106,7 +106,7 @@ def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], 
         *project.claims.values(),
         *project.archives.values(),
         *shared_names,
-        *database_manifests(project),
+        *plugin_manifests(project),
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),
     ]
     return manifests, workloads
@@ -125,7 +125,7 @@ def _assemble(draft: Draft, built_image: str) -> None:
     choose_kind(draft)  # first, because it sets `is_one_off` and the initial `stops_first`
     add_metadata(draft)
     add_process(draft, built_image)
-    add_database(draft)
+    add_plugin_keys(draft)
     add_security(draft)
     add_resources(draft)
     add_mounts(draft)

@@ -1,12 +1,15 @@
 """`windlass postgres` against an API server. tests/simulation/test_postgres.py has the commands that need a database."""
 
 import base64
+import json
 import os
 
 import pytest
 
 from tests.support.command_line import install_commands, run_windlass
 from tests.support.postgres import NAMES, database
+from windlass import WindlassError
+from windlass.client.manifests import apply_manifests
 from windlass_postgres import images, plugin, sessions
 from windlass_postgres.repositories import namespace_secret
 
@@ -16,18 +19,23 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage":
 
 @pytest.fixture
 def postgres(windlass_cluster, tmp_path, monkeypatch):
-    install_commands("postgres", tmp_path, monkeypatch)
+    install_commands("postgres", tmp_path, monkeypatch, ["register_preparers", "register_compose_keys"])
     monkeypatch.setenv("KUBECONFIG", str(windlass_cluster.kubeconfig))
     return lambda line: run_windlass(f"postgres {line}")
 
 
-def test_only_a_valid_database_costs_a_build(postgres, windlass_cluster, monkeypatch):
+@pytest.fixture
+def builds(monkeypatch):
     builds = []
 
     async def push_dockerfile(_client, namespace, name, directory, **_options):
         builds.append((namespace, name, (directory / "Dockerfile").is_file()))
 
     monkeypatch.setattr(images, "push_dockerfile", push_dockerfile)
+    return builds
+
+
+def test_only_a_valid_database_costs_a_build(postgres, windlass_cluster, builds):
     assert "spec.size" in postgres("create shop --size 10").stderr
     assert not builds
     assert "is not ready yet" in postgres("create shop --timeout 0.1").stderr
@@ -92,3 +100,59 @@ def test_programs_run_in_the_instance_that_has_the_lease(postgres, windlass_clus
     dump.write_bytes(b"SELECT 1")
     assert postgres(f"import shop {dump}").exit_code == 0
     assert received == [(NAMES.pod(0), "8", b"SELECT 1")]
+
+
+def apply(directory, *objects, options=""):
+    path = directory / "objects.yaml"
+    path.write_text("\n---\n".join(map(json.dumps, objects)))
+    return run_windlass(f"apply -f {path} {options}")
+
+
+@pytest.mark.usefixtures("postgres")
+def test_apply_builds_the_image_for_a_valid_database_that_needs_it(windlass_cluster, builds, tmp_path):
+    assert "spec.size" in apply(tmp_path, database(size="10")).stderr
+    assert apply(tmp_path, database(), options="--dry-run").exit_code == 0
+    assert apply(tmp_path, database(image="postgres")).exit_code == 0
+    assert not builds
+
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "new"}}
+    result = apply(tmp_path, namespace, database() | {"metadata": {"name": "shop", "namespace": "new"}})
+    assert result.exit_code == 0, result.output
+    assert "namespace/new created" in result.output
+    assert builds == [("new", "windlass-postgres:17", True)]
+    assert windlass_cluster.get("postgreses", "shop", "new")
+
+
+@pytest.mark.usefixtures("postgres")
+def test_a_failed_build_stops_the_apply(windlass_cluster, tmp_path, monkeypatch):
+    async def push_dockerfile(*_arguments, **_options):
+        raise WindlassError("Docker is not running")
+
+    monkeypatch.setattr(images, "push_dockerfile", push_dockerfile)
+    result = apply(tmp_path, database())
+    assert (result.exit_code, windlass_cluster.list("postgreses")) == (1, [])
+    assert "Docker is not running\nOr build" in result.stderr
+
+
+COMPOSE = """
+name: site
+x-windlass: {postgres: {db: {instances: 1, image: postgres}, other: {}}}
+services: {web: {image: app, restart: always, x-windlass: {database: db}}}
+"""
+
+
+@pytest.mark.windlass(plugins=[plugin], nodes=1)
+@pytest.mark.usefixtures("postgres")
+@pytest.mark.parametrize("command", ["apply -f {}", "compose -f {} create"])
+def test_a_compose_file_gets_its_database_and_the_image(windlass_cluster, builds, tmp_path, command):
+    path = tmp_path / "compose.yaml"
+    path.write_text(COMPOSE)
+    result = run_windlass(command.format(path))
+    assert result.exit_code == 0, result.output
+    assert set(builds) == {("site", "windlass-postgres:17", True)}
+    assert windlass_cluster.get("postgreses", "db", "site")["spec"]["instances"] == 1
+
+
+def test_the_api_server_knows_the_compose_keys(windlass_cluster):
+    windlass_cluster.run(lambda client: apply_manifests(client, {"compose.yaml": COMPOSE.encode()}))
+    assert windlass_cluster.get("postgreses", "db", "site")

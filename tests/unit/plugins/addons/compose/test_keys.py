@@ -113,9 +113,8 @@ configs:
   inline: {content: text}
 """
 ROUTED = """
-x-windlass: {traefik: true, postgres: {db: {}}}
+x-windlass: {traefik: true}
 services:
-  worker: {image: a, x-windlass: {database: db}}
   web: {image: a, expose: [80], labels: ["traefik.http.routers.web.rule=Host(`a.test`)"]}
   api: {image: a, expose: [80], labels: ["traefik.http.routers.api.rule=Host(`b.test`)"], x-windlass: {traefik: false}}
 """

@@ -11,7 +11,6 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass_compose.markers import ADDS_LABELS, LOOPBACK_ONLY, NETWORK_PREFIX
 from windlass_compose.names import namespace_of, object_name
-from windlass_compose.translation.databases import database_peers
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import Edition
 from windlass_compose.translation.network.ports import Port, add_ingress, publish
@@ -134,5 +133,5 @@ def _add_policy(draft: Draft, peers: list[Obj], public: list[Port], *, is_intern
     if is_internal:
         spec["policyTypes"].append("Egress")
         if peers:
-            spec["egress"] = [{"to": [*peers, *database_peers(draft)]}, CLUSTER_DNS]
+            spec["egress"] = [{"to": [*peers, *draft.peers]}, CLUSTER_DNS]
     draft.objects.append(draft.manifest("networking.k8s.io/v1", "NetworkPolicy", draft.object_name, spec=spec))

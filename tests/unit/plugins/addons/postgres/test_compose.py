@@ -4,6 +4,8 @@ import pytest
 
 from tests.support.compose import model_of
 from windlass_compose.translation import TranslationError, translate
+from windlass_compose.translation.inputs import Facts
+from windlass_postgres.compose import KEYS
 from windlass_postgres.manifests import default_image
 
 PROJECT = """
@@ -14,8 +16,9 @@ networks: {inner: {internal: true}}
 """
 
 
-def translated(directory, spec, name="db"):
-    return {one["kind"]: one for one in translate(model_of(PROJECT % (spec, name), directory)).manifests}
+def translated(directory, spec, name="db", keys=KEYS):
+    translation = translate(model_of(PROJECT % (spec, name), directory), facts=Facts(plugin_keys=keys))
+    return {one["kind"]: one for one in translation.manifests}
 
 
 def test_a_service_gets_its_database_and_may_reach_it(tmp_path):
@@ -31,8 +34,13 @@ def test_a_service_gets_its_database_and_may_reach_it(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("spec", "name", "message"), [("3", "db", "must be a mapping"), ("{}", "bd", "no database bd")]
+    ("spec", "name", "message"), [("3", "db", "must be a mapping"), ("{}", "bd", "services.web.x-windlass.database: .* no database bd"), ("{}", "[db]", "no database")]
 )
 def test_a_mistake_is_named(tmp_path, spec, name, message):
     with pytest.raises(TranslationError, match=message):
         translated(tmp_path, spec, name)
+
+
+def test_without_the_extension_its_keys_are_rejected(tmp_path):
+    with pytest.raises(TranslationError, match=r"x-windlass.postgres: .* install its plugin"):
+        translated(tmp_path, "{}", keys=())

@@ -63,4 +63,11 @@ class AdmissionChain:
     def _find(self, declared: str, plural: str, group: str, subresource: str) -> Sequence[Any]:
         name = f"{plural}.{group}" if group else plural
         written = f"{name}/{subresource}" if subresource else name
-        return tuple(plugin for plugin in self._plugins if written in getattr(plugin, declared, (written,)))
+        return tuple(plugin for plugin in self._plugins if _is_called(plugin, declared, written))
+
+
+def _is_called(plugin: Any, declared: str, written: str) -> bool:
+    """Return whether a plugin's method is called for a resource. `declared` is `admits` or `validates`."""
+    if hasattr(plugin, declared):
+        return written in getattr(plugin, declared)
+    return hasattr(plugin, declared.removesuffix("s"))

@@ -3,10 +3,12 @@
 import inspect
 import re
 from collections.abc import Callable, Sequence
+from pkgutil import resolve_name
 from typing import Any, Generic
 
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjectT, ObjView
+from windlass.errors import PluginError
 from windlass.operators.handling import Handler, Handlers, ObjectGauge, Settings, Watch
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
@@ -115,6 +117,21 @@ class Operator(Generic[ObjectT]):
         from windlass.operators.runner import OperatorRunner  # noqa: PLC0415 - only the manager needs it
 
         return OperatorRunner(self.name, self._resource, self._handlers, context, self._settings)
+
+
+def lazy_operator(name: str, target: str) -> ControllerRegistration:
+    """Return the item for `register_controllers` of the `Operator` with this name at `module:attribute`.
+
+    Unlike with `Operator.registration`, only the manager imports that module.
+    """
+
+    def build(context: ControllerContext) -> Controller:
+        operator = resolve_name(target)
+        if not isinstance(operator, Operator) or operator.name != name:
+            raise PluginError(f"{target} must be an Operator with the name {name}")
+        return operator.registration().build(context)
+
+    return ControllerRegistration(name, build)
 
 
 def _checked(handler: Handler[ObjectT]) -> Handler[ObjectT]:

@@ -37,6 +37,7 @@ class AdmissionRequest:
 class AdmissionPlugin(Protocol):
     """An admission plugin. Raise an ApiError to deny the request.
 
+    A plugin needs only one of the two methods. If it lacks both, or one for which it lists resources, writes fail.
     Either method may be `async def`, to wait for a service. It then runs on the event loop and must not block.
 
     Optional class attributes:

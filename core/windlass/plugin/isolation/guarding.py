@@ -153,10 +153,14 @@ class GuardedAdmission:
         self.name = str(getattr(plugin, "name", calls.name))
         self._plugin = plugin
         self._calls = calls
-        for name in ("admits", "validates"):
+        # A plugin with neither method has misspelled one, so it is called, and fails.
+        has_method = hasattr(plugin, "admit") or hasattr(plugin, "validate")
+        for name, method in (("admits", "admit"), ("validates", "validate")):
             resources = getattr(plugin, name, None)
             if isinstance(resources, tuple | list | set | frozenset):
                 setattr(self, name, resources)
+            elif has_method and not hasattr(plugin, method):
+                setattr(self, name, ())
 
     async def admit(self, request: AdmissionRequest) -> None:
         """See `AdmissionPlugin.admit`."""

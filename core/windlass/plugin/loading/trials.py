@@ -55,7 +55,6 @@ MANDATORY: Mapping[str, Sequence[type]] = {
     hookspecs.register_manifest_formats.__name__: (ManifestFormat,),
     hookspecs.register_preparers.__name__: (Preparer,),
     hookspecs.register_trace_formats.__name__: (TraceFormat,),
-    ADMISSION: protocols_of(ADMISSION),
 }
 """The Protocols of the hooks whose drivers need every method of the first one."""
 
@@ -63,7 +62,7 @@ MANDATORY: Mapping[str, Sequence[type]] = {
 def find_driver_mistakes(plugins: PluginManager, store: type) -> Iterator[str]:
     """Check the drivers of all loaded third-party plugins. `store` is the Protocol of stores, from a higher layer."""
     mandatory = {**MANDATORY, hookspecs.register_stores.__name__: (store,)}
-    optional = {hook: protocols_of(hook) for hook in (*sorted(HOST_DRIVERS), SCHEDULER)}
+    optional = {hook: protocols_of(hook) for hook in (*sorted(HOST_DRIVERS), SCHEDULER, ADMISSION)}
     optional[hookspecs.register_metrics_sources.__name__] = (MetricsSource,)
     for hook, protocols in (mandatory | optional).items():
         for owned in plugins.registrations(SPECS[hook], guarded=False):

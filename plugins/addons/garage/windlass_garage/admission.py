@@ -13,11 +13,7 @@ class KeepCopies:
     """Guards the Nodes of members, and the FileStore."""
 
     name = "FileStoreCopies"
-    admits = ()
     validates = (NODES.qualified, STORES.qualified)
-
-    def admit(self, request: AdmissionRequest) -> None:
-        """Change nothing."""
 
     def validate(self, request: AdmissionRequest) -> None:
         """Raise ForbiddenError for a deletion that is not safe."""

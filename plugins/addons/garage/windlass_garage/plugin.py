@@ -6,6 +6,7 @@ from pkgutil import resolve_name
 from typing import Any
 
 from windlass import ControllerRegistration, DriverRegistration, hookimpl
+from windlass.operators import lazy_operator
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_garage.names import PLUGIN
 
@@ -22,8 +23,8 @@ def register_kinds() -> Sequence[Any]:
 def register_controllers() -> Sequence[ControllerRegistration]:
     """Register the operators."""
     return [
-        ControllerRegistration("garage-store", partial(_build_operator, "stores")),
-        ControllerRegistration("garage-buckets", partial(_build_operator, "buckets")),
+        lazy_operator("garage-store", "windlass_garage.stores:operator"),
+        lazy_operator("garage-buckets", "windlass_garage.buckets:operator"),
     ]
 
 
@@ -56,7 +57,3 @@ def register_restore_rules() -> Sequence[RestoreRules]:
 
 def _build(target: str, context: Any) -> Any:
     return resolve_name(f"windlass_garage.{target}")(context)
-
-
-def _build_operator(module: str, context: Any) -> Any:
-    return resolve_name(f"windlass_garage.{module}:operator").registration().build(context)

@@ -5,6 +5,7 @@ from pkgutil import resolve_name
 from typing import Any
 
 from windlass import CommandRegistration, ControllerRegistration, DriverRegistration, hookimpl
+from windlass.operators import lazy_operator
 from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_postgres.names import GROUP, PLUGIN
 
@@ -20,11 +21,7 @@ def register_kinds() -> Sequence[Any]:
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
     """Register the operator."""
-
-    def build(context: Any) -> Any:
-        return resolve_name("windlass_postgres.controller:operator").registration().build(context)
-
-    return [ControllerRegistration("postgres", build)]
+    return [lazy_operator("postgres", "windlass_postgres.controller:operator")]
 
 
 @hookimpl

@@ -109,7 +109,7 @@ def check(tmp_path, monkeypatch):
         (driver("stores", "def __init__(self, config): raise OSError"), "Mine lacks start, close, create"),
         (driver("controllers", "", "lambda context: Mine(context.informers.informer(1))"), "Mine lacks run"),
         (driver("controllers", "def run(self): ..."), "Mine.run must be `async def`"),
-        (driver("admission_plugins", "def admit(self, request): ..."), "Mine lacks validate"),
+        (driver("admission_plugins", "def check(self, request): ..."), "none of the expected methods: admit, validate"),
         (driver("volume_drivers", ""), "implements none of the expected methods"),
         (driver("metrics_sources", ""), "implements none of the expected methods"),
     ],

@@ -10,7 +10,8 @@ import pytest
 from tests.support.manual import text_of
 from windlass import Resource, hookimpl
 from windlass.apis.resources import CONFIGMAPS
-from windlass.operators import Operator, PermanentError, TemporaryError, owning
+from windlass.errors import PluginError
+from windlass.operators import Operator, PermanentError, TemporaryError, lazy_operator, owning
 from windlass.serving.process_metrics import ProcessMetrics
 
 BACKUPS = Resource("example.org", "v1", "backups")
@@ -397,3 +398,19 @@ def test_a_gauge_has_a_series_for_each_object_with_a_value(start):
     for name in ("backup_share", "backup-share"):
         with pytest.raises(ValueError, match="unique name"):
             operator.gauge(name, "", len)
+
+
+def test_a_lazy_operator_is_imported_when_it_is_built(start, monkeypatch):
+    registration = lazy_operator("backups", "handlers_of_backups:operator")
+    handlers = ModuleType("handlers_of_backups")
+    handlers.operator = Operator("backups", BACKUPS)
+    calls = recording(handlers.operator, "on_create")
+    monkeypatch.setitem(sys.modules, handlers.__name__, handlers)
+    plugin = ModuleType("backups")
+    plugin.register_controllers = hookimpl(lambda: [registration])
+    cluster = start(plugin)
+    cluster.apply(backup())
+    cluster.advance(1)
+    assert calls == [("on_create", "one", 1)]
+    with pytest.raises(PluginError, match="must be an Operator with the name other"):
+        lazy_operator("other", "handlers_of_backups:operator").build(None)

@@ -98,3 +98,19 @@ def test_a_third_party_plugin_is_called_only_for_the_resources_that_it_lists(dec
     ]
     for phase in (chain.admitting, chain.validating):
         assert [request.resource for request in requests if phase(request)] == called_for
+
+
+@pytest.mark.parametrize(
+    ("attributes", "phases"),
+    [
+        ({"admit": print}, ["admit"]),
+        ({"validate": print}, ["validate"]),
+        ({"admit": print, "validates": ["pods"]}, ["admit", "validate"]),
+        ({"check": print}, ["admit", "validate"]),
+    ],
+)
+def test_a_method_may_be_left_out_unless_that_looks_like_a_mistake(attributes, phases):
+    chain = AdmissionChain([GuardedAdmission(SimpleNamespace(**attributes), SimpleNamespace(name="partial"))])
+    request = SimpleNamespace(operation="CREATE", resource="pods", group="", subresource="")
+    called = {"admit": chain.admitting(request), "validate": chain.validating(request)}
+    assert [phase for phase, plugins in called.items() if plugins] == phases

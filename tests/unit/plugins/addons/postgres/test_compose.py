@@ -34,7 +34,12 @@ def test_a_service_gets_its_database_and_may_reach_it(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("spec", "name", "message"), [("3", "db", "must be a mapping"), ("{}", "bd", "services.web.x-windlass.database: .* no database bd"), ("{}", "[db]", "no database")]
+    ("spec", "name", "message"),
+    [
+        ("3", "db", "must be a mapping"),
+        ("{}", "bd", "services.web.x-windlass.database: .* no database bd"),
+        ("{}", "[db]", "no database"),
+    ],
 )
 def test_a_mistake_is_named(tmp_path, spec, name, message):
     with pytest.raises(TranslationError, match=message):

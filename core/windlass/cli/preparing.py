@@ -5,7 +5,6 @@ third-party plugin is installed.
 """
 
 import json
-import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache, partial
 from typing import TYPE_CHECKING
@@ -19,7 +18,7 @@ from windlass.cli.terminal import report
 from windlass.cli.toolkit.sending import Sender
 from windlass.client.manifests import ApplySet, ReleaseOptions, apply_manifests, raise_for_failures
 from windlass.config import load_config
-from windlass.plugin.converting import named_failure
+from windlass.plugin.converting import custom_groups_in, is_custom_group, named_failure
 
 if TYPE_CHECKING:
     from windlass.cli.connection import Connection
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
 
 Builders = Mapping[str, Callable[[], "Preparer"]]
 """By `KIND.GROUP`."""
-_API_GROUP = re.compile(rb"""apiVersion["']?\s*:\s*["']?([a-z0-9.-]+)/""")
 
 
 async def prepare_objects(client: Client, objects: Iterable[ObjView], data_dir: DataDir) -> None:
@@ -37,7 +35,7 @@ async def prepare_objects(client: Client, objects: Iterable[ObjView], data_dir: 
 
     The objects must name their namespaces, which must exist.
     """
-    custom = [obj for obj in objects if _is_custom(_group_of(obj))]
+    custom = [obj for obj in objects if is_custom_group(_group_of(obj))]
     if custom:
         await _prepare(client, custom, _find_preparers(data_dir))
 
@@ -52,9 +50,8 @@ def prepare_submission(
     field_manager: str,
 ) -> None:
     """Call the preparers of a submission, unless its dry run fails. The apply then reports that failure."""
-    groups = {group.decode() for content in submission.files.values() for group in _API_GROUP.findall(content)}
-    preparers = _find_preparers(data_dir) if any(map(_is_custom, groups)) else {}
-    if groups.isdisjoint(name.partition(".")[2] for name in preparers):
+    preparers = _find_preparers(data_dir)
+    if custom_groups_in(submission.files).isdisjoint(name.partition(".")[2] for name in preparers):
         return
 
     async def prepare(client: Client) -> None:
@@ -118,7 +115,3 @@ def _group_of(obj: ObjView) -> str:
 
 def _kind_of(obj: ObjView) -> str:
     return f"{obj['kind']}.{_group_of(obj)}"
-
-
-def _is_custom(group: str) -> bool:
-    return "." in group and not group.endswith(".k8s.io")

@@ -13,6 +13,7 @@ from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 
 _FLOW_STYLE = re.compile(r"\s*[{\[]")
+_API_GROUP = re.compile(rb"""apiVersion["']?\s*:\s*["']?([a-z0-9.-]+)/""")
 
 
 def is_manifest(content: bytes) -> bool:
@@ -23,6 +24,17 @@ def is_manifest(content: bytes) -> bool:
         return False
     template = r'\b{}"?\s*:' if _FLOW_STYLE.match(text) else "(?m)^{} *:"
     return all(re.search(template.format(key), text) for key in ("apiVersion", "kind"))
+
+
+def custom_groups_in(files: Mapping[str, bytes]) -> set[str]:
+    """Return the API groups of custom resources that manifests mention. This does not parse them."""
+    groups = {group.decode() for content in files.values() for group in _API_GROUP.findall(content)}
+    return set(filter(is_custom_group, groups))
+
+
+def is_custom_group(group: str) -> bool:
+    """Return whether an API group is not one of Kubernetes'."""
+    return "." in group and not group.endswith(".k8s.io")
 
 
 def parse_options(assignments: Iterable[str]) -> dict[str, list[str]]:

@@ -16,7 +16,6 @@ from windlass.cli.kubectl.spelling import KubectlCommand, dry_run_value
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.manifest_files import parse_files, path_options
 from windlass.cli.options import data_dir_option
-from windlass.cli.preparing import prepare_submission
 from windlass.cli.results import json_output, show_results
 from windlass.cli.submission import Submission, read_submission, submission_options
 from windlass.cli.terminal import report
@@ -25,6 +24,7 @@ from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import Client
 from windlass.client.manifests import CONTINUES, ObjectResult, ReleaseOptions
 from windlass.errors import ConfigError
+from windlass.plugin.converting import custom_groups_in
 
 APPLIED = ("created", "configured", "replaced", "ran", "unchanged")
 
@@ -112,7 +112,9 @@ def apply(  # noqa: PLR0913 - one per option
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
         with ExitStack() as cleanup:
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
-            if not dry_run:
+            if not dry_run and custom_groups_in(submission.files):
+                from windlass.cli.preparing import prepare_submission  # noqa: PLC0415 - few files need it
+
                 prepare_submission(
                     connection,
                     submission,

@@ -112,7 +112,7 @@ def apply(directory, *objects, options=""):
 def test_apply_builds_the_image_for_a_valid_database_that_needs_it(windlass_cluster, builds, tmp_path):
     assert "spec.size" in apply(tmp_path, database(size="10")).stderr
     assert apply(tmp_path, database(), options="--dry-run").exit_code == 0
-    assert apply(tmp_path, database(image="postgres")).exit_code == 0
+    assert apply(tmp_path, database(image="postgres")).output == "postgres.postgres.windlass.dev/shop created\n"
     assert not builds
 
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "new"}}

@@ -3,14 +3,17 @@
 import inspect
 import re
 from collections.abc import Callable, Sequence
+from pkgutil import resolve_name
 from typing import Any, Generic
 
 from windlass.apimachinery.resource import Resource
 from windlass.apimachinery.types import ObjectT, ObjView
-from windlass.operators.handling import Handler, Handlers, Settings
+from windlass.errors import PluginError
+from windlass.operators.handling import Handler, Handlers, ObjectGauge, Settings, Watch
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
+METRIC_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
 class Operator(Generic[ObjectT]):
@@ -65,12 +68,12 @@ class Operator(Generic[ObjectT]):
         return handler
 
     def reconcile(self, handler: Handler[ObjectT]) -> Handler[ObjectT]:
-        """Call a handler when the manager starts, and after any change of an object or of an object that it owns."""
+        """Call a handler when the manager starts, and after any change of an object or of what it owns or watches."""
         self._handlers.reconcile.append(_checked(handler))
         return handler
 
     def timer(self, *, seconds: float) -> Callable[[Handler[ObjectT]], Handler[ObjectT]]:
-        """Call a handler for each object at once, and then at an interval."""
+        """Call a handler for each object at once, and then at an interval. It may also be a `reconcile` handler."""
         if seconds <= 0:
             raise ValueError(f"operator {self.name}: a timer's seconds must be positive")
 
@@ -80,6 +83,32 @@ class Operator(Generic[ObjectT]):
 
         return add
 
+    def watch[WatchedT: ObjView](
+        self,
+        resource: Resource[WatchedT],
+        name_of: Callable[[WatchedT], str | None] | None = None,
+        *,
+        label_selector: str = "",
+        relevant: Callable[[WatchedT], object] | None = None,
+    ) -> None:
+        """Call the `reconcile` handlers when an object of another resource is created, changed or deleted.
+
+        `name_of` returns the name of the operator's object that it concerns, or None. By default it concerns all. If
+        both have a namespace, it must be the same. With `relevant`, a change counts only if it changes that function's
+        result. Both functions get cached objects, so they must not change them, and must not block.
+        """
+        self._handlers.watches.append(Watch(resource, name_of, label_selector, relevant))
+
+    def gauge(self, name: str, description: str, value_of: Callable[[ObjectT], float | None]) -> None:
+        """Export a Prometheus gauge from the leading manager, with the labels `namespace` and `name` of each object.
+
+        At each scrape, `value_of` gets the cached objects, so it must not change them, and must not block. An object
+        for which it returns None has no series.
+        """
+        if not METRIC_NAME.fullmatch(name) or name in (gauge.name for gauge in self._handlers.gauges):
+            raise ValueError(f"operator {self.name}: gauge {name!r}: use a unique name of letters, digits and `_`")
+        self._handlers.gauges.append(ObjectGauge(name, description, value_of))
+
     def registration(self) -> ControllerRegistration:
         """Return the item for `register_controllers`."""
         return ControllerRegistration(self.name, self._build)
@@ -88,6 +117,21 @@ class Operator(Generic[ObjectT]):
         from windlass.operators.runner import OperatorRunner  # noqa: PLC0415 - only the manager needs it
 
         return OperatorRunner(self.name, self._resource, self._handlers, context, self._settings)
+
+
+def lazy_operator(name: str, target: str) -> ControllerRegistration:
+    """Return the item for `register_controllers` of the `Operator` with this name at `module:attribute`.
+
+    Unlike with `Operator.registration`, only the manager imports that module.
+    """
+
+    def build(context: ControllerContext) -> Controller:
+        operator = resolve_name(target)
+        if not isinstance(operator, Operator) or operator.name != name:
+            raise PluginError(f"{target} must be an Operator with the name {name}")
+        return operator.registration().build(context)
+
+    return ControllerRegistration(name, build)
 
 
 def _checked(handler: Handler[ObjectT]) -> Handler[ObjectT]:

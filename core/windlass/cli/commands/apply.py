@@ -24,6 +24,7 @@ from windlass.client.access.waiting import BlockingClock
 from windlass.client.client import Client
 from windlass.client.manifests import CONTINUES, ObjectResult, ReleaseOptions
 from windlass.errors import ConfigError
+from windlass.plugin.converting import custom_groups_in
 
 APPLIED = ("created", "configured", "replaced", "ran", "unchanged")
 
@@ -111,6 +112,17 @@ def apply(  # noqa: PLR0913 - one per option
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
         with ExitStack() as cleanup:
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
+            if not dry_run and custom_groups_in(submission.files):
+                from windlass.cli.preparing import prepare_submission  # noqa: PLC0415 - few files need it
+
+                prepare_submission(
+                    connection,
+                    submission,
+                    data_dir,
+                    namespace=namespace,
+                    force=force_conflicts,
+                    field_manager=field_manager,
+                )
             try:
                 results.extend(connection.run_without_loop(partial(submit, submission=submission)))
             except KeyboardInterrupt:

@@ -4,9 +4,10 @@ from collections.abc import Sequence
 from pkgutil import resolve_name
 from typing import Any
 
-from windlass import CommandRegistration, ControllerRegistration, hookimpl
+from windlass import CommandRegistration, ControllerRegistration, DriverRegistration, hookimpl
+from windlass.operators import lazy_operator
 from windlass.plugin.interfaces.restore import RestoreRules
-from windlass_postgres.names import PLUGIN
+from windlass_postgres.names import GROUP, PLUGIN
 
 windlass_hookspec_versions = (1,)
 
@@ -20,11 +21,7 @@ def register_kinds() -> Sequence[Any]:
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
     """Register the operator."""
-
-    def build(context: Any) -> Any:
-        return resolve_name("windlass_postgres.controller:PostgresController")(context)
-
-    return [ControllerRegistration("postgres", build)]
+    return [lazy_operator("postgres", "windlass_postgres.controller:operator")]
 
 
 @hookimpl
@@ -32,6 +29,18 @@ def register_commands() -> Sequence[CommandRegistration]:
     """Register `windlass postgres`."""
     target = "windlass_postgres.commands:postgres"
     return [CommandRegistration("postgres", target, "Create and use PostgreSQL databases.", "applications")]
+
+
+@hookimpl
+def register_preparers() -> Sequence[DriverRegistration]:
+    """Build the image for a namespace's first database."""
+    return [DriverRegistration(f"Postgres.{GROUP}", lambda _: resolve_name("windlass_postgres.images:ImagePreparer")())]
+
+
+@hookimpl(optionalhook=True)
+def register_compose_keys() -> Sequence[Any]:
+    """Register `postgres` and `database`."""
+    return list(resolve_name("windlass_postgres.compose:KEYS"))
 
 
 @hookimpl(optionalhook=True)

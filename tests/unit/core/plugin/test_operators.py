@@ -10,7 +10,9 @@ import pytest
 from tests.support.manual import text_of
 from windlass import Resource, hookimpl
 from windlass.apis.resources import CONFIGMAPS
-from windlass.operators import Operator, PermanentError, TemporaryError, owning
+from windlass.errors import PluginError
+from windlass.operators import Operator, PermanentError, TemporaryError, lazy_operator, owning
+from windlass.serving.process_metrics import ProcessMetrics
 
 BACKUPS = Resource("example.org", "v1", "backups")
 PAGE = "extend/operators.md#controllers-as-handlers"
@@ -277,3 +279,138 @@ def test_a_status_key_that_the_schema_lacks_is_reported(start):
     assert cluster.get("backups", "one")["status"] == {"phase": "Done"}
     (message,) = (event["message"] for event in cluster.list("events") if event["reason"] == "StatusDropped")
     assert "status.ready was not stored" in message
+
+
+def settings(name, backup_name, **data):
+    metadata = {"name": name, "labels": {"backup": backup_name} if backup_name else {}}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+
+
+def test_a_watched_object_wakes_the_object_that_it_concerns(start):
+    operator = Operator("backups", BACKUPS)
+    operator.watch(
+        CONFIGMAPS,
+        lambda one: one["metadata"]["labels"]["backup"],
+        label_selector="backup",
+        relevant=lambda one: one["data"]["mode"],
+    )
+    calls = recording(operator, "reconcile")
+    cluster = start(operator)
+    cluster.apply(backup("one"), backup("two"))
+    cluster.advance(1)
+
+    def woken(change):
+        calls.clear()
+        change()
+        cluster.advance(1)
+        return sorted(name for _, name, _ in calls)
+
+    assert woken(lambda: cluster.apply(settings("other", "", mode="a"))) == []
+    assert woken(lambda: cluster.apply(settings("first", "one", mode="a"))) == ["one"]
+    assert woken(lambda: cluster.apply(settings("first", "one", mode="a", renewed="now"))) == []
+    assert woken(lambda: cluster.apply(settings("first", "one", mode="b"))) == ["one"]
+    assert woken(lambda: cluster.apply(settings("first", "two", mode="b"))) == ["one", "two"]
+    assert woken(lambda: cluster.delete("configmaps", "first")) == ["two"]
+
+
+def test_a_watch_without_names_wakes_all_objects(start):
+    operator = Operator("backups", BACKUPS)
+    operator.watch(CONFIGMAPS)
+    calls = recording(operator, "reconcile")
+    cluster = start(operator)
+    cluster.apply(backup("one"), backup("two"))
+    cluster.advance(1)
+    calls.clear()
+    cluster.apply(settings("first", ""))
+    cluster.advance(1)
+    assert sorted(name for _, name, _ in calls) == ["one", "two"]
+
+
+def test_a_reconcile_handler_with_a_timer_runs_once_for_each_interval(start):
+    operator = Operator("backups", BACKUPS)
+    calls = []
+
+    @operator.reconcile
+    @operator.timer(seconds=10)
+    async def poll(_it):
+        calls.append(1)
+
+    cluster = start(operator)
+    cluster.apply(backup())
+    cluster.advance(25)
+    assert len(calls) == 3
+
+
+def counting(start, **options):
+    """Start an operator that wants another ConfigMap in each call. Return the cluster, and what `own` has returned."""
+    operator = Operator("backups", BACKUPS, owns=[CONFIGMAPS])
+    seen = []
+
+    @operator.timer(seconds=10)
+    async def count(it):
+        manifest = {"kind": "ConfigMap", "metadata": {"name": "count"}, "data": {"calls": str(len(seen))}}
+        seen.append((await it.own(CONFIGMAPS, manifest, **options))["data"]["calls"])
+
+    cluster = start(operator)
+    cluster.apply(backup())
+    cluster.advance(11)
+    return cluster, seen
+
+
+@pytest.mark.parametrize("keep", [False, True])
+@pytest.mark.parametrize(("once", "expected"), [(False, ["0", "1", "2"]), (True, ["0", "0", "0"])])
+def test_an_object_passes_to_its_owner_s_successor_and_to_no_other(start, keep, once, expected):
+    cluster, seen = counting(start, keep=keep, once=once)
+    cluster.delete("backups", "one")
+    (successor,) = cluster.apply(backup())
+    cluster.apply(backup("two"))
+    cluster.advance(1)
+    assert seen == expected
+    references = cluster.get("configmaps", "count")["metadata"].get("ownerReferences", [])
+    assert [reference["uid"] for reference in references] == ([] if keep else [successor["metadata"]["uid"]])
+    assert "ConfigMap count already exists, and belongs to Backup one" in failures(cluster)[0]
+
+
+def test_a_user_s_object_does_not_count_as_created_once(start):
+    cluster, _ = counting(start, keep=True, once=True)
+    cluster.delete("configmaps", "count")
+    cluster.apply(settings("count", "", calls="mine"))
+    cluster.advance(10)
+    assert "this operator has not created it" in failures(cluster)[0]
+
+
+def test_a_gauge_has_a_series_for_each_object_with_a_value(start):
+    operator = Operator("backups", BACKUPS, label_selector="!ignored")
+    operator.gauge(
+        "backup_share", "One byte's share", lambda one: None if one["spec"]["size"] < 0 else 1 / one["spec"]["size"]
+    )
+    cluster = start(operator)
+    cluster.apply(backup(size=2), backup("none", -1), backup("failing", 0), backup("other", labels={"ignored": "yes"}))
+
+    def series():
+        cluster.advance(1)
+        (family,) = (family for family in ProcessMetrics().collect() if family.name == "backup_share")
+        return [(sample.labels, sample.value) for sample in family.samples]
+
+    assert series() == [({"namespace": "default", "name": "one"}, 0.5)]
+    cluster.delete("backups", "one")
+    assert series() == []
+    for name in ("backup_share", "backup-share"):
+        with pytest.raises(ValueError, match="unique name"):
+            operator.gauge(name, "", len)
+
+
+def test_a_lazy_operator_is_imported_when_it_is_built(start, monkeypatch):
+    registration = lazy_operator("backups", "handlers_of_backups:operator")
+    handlers = ModuleType("handlers_of_backups")
+    handlers.operator = Operator("backups", BACKUPS)
+    calls = recording(handlers.operator, "on_create")
+    monkeypatch.setitem(sys.modules, handlers.__name__, handlers)
+    plugin = ModuleType("backups")
+    plugin.register_controllers = hookimpl(lambda: [registration])
+    cluster = start(plugin)
+    cluster.apply(backup())
+    cluster.advance(1)
+    assert calls == [("on_create", "one", 1)]
+    with pytest.raises(PluginError, match="must be an Operator with the name other"):
+        lazy_operator("other", "handlers_of_backups:operator").build(None)

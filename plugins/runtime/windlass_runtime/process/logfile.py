@@ -21,6 +21,7 @@ CHUNK = 256 * 1024
 MAX_RAW_LINE_BYTES = MAX_PIECE + 256
 """The maximum length of a line that `LogWriter` writes. Longer lines are skipped."""
 BATCH = 1000
+TAIL_CHUNK = 64 * 1024
 TAIL_BYTES = 64 << 20
 """How far from its end a file is searched for the last lines. A file that another program wrote may have any size."""
 CLOCK_TICK_NANOSECONDS = 10_000_000
@@ -43,21 +44,51 @@ def _has_gap(current: os.stat_result, oldest: os.stat_result) -> bool:
     return current.st_nlink == 0 and oldest.st_ctime_ns > current.st_ctime_ns + CLOCK_TICK_NANOSECONDS
 
 
+def _seek_to_last(file: int, count: int) -> int:
+    """Move to the start of a file's last `count` complete lines. Return how many must come from older files."""
+    size = end = os.lseek(file, 0, os.SEEK_END)
+    while end > 0:
+        if size - end >= TAIL_BYTES:
+            return 0
+        start = max(end - TAIL_CHUNK, 0)
+        chunk = os.pread(file, end - start, start)
+        # Each line break ends a line, and the one before the first wanted line is needed too.
+        before, *pieces = chunk.rsplit(b"\n", count + 1)
+        if pieces:
+            os.lseek(file, start + len(before) + 1, os.SEEK_SET)
+        if len(pieces) > count:
+            return 0
+        count -= len(pieces)
+        end = start
+    os.lseek(file, 0, os.SEEK_SET)
+    return count
+
+
 class LogReader:
     """Reads a log's complete lines from the last position, from its oldest rotated file on, and across rotations.
 
-    A symlink or a FIFO counts as empty. With `max_bytes`, only the end of each file is read.
+    A symlink or a FIFO counts as empty.
     """
 
-    def __init__(self, path: Path, max_bytes: int = -1) -> None:
+    def __init__(self, path: Path) -> None:
         self.has_gap = False
         """Whether reading has stopped, because rotation has deleted the next file."""
         self._path = path
-        self._max_bytes = max_bytes
         self._file = -1
         self._newer: list[int] = []
         """The open files that follow, the newest first."""
         self._rest = b""
+
+    def skip_to_last(self, count: int) -> None:
+        """Let the first `read` start at the last `count` lines. The earlier ones are not read."""
+        self._newer = self._open_newer()
+        for index, file in enumerate(self._newer):
+            count = _seek_to_last(file, count)
+            if not count:
+                for older in self._newer[index + 1 :]:
+                    os.close(older)
+                del self._newer[index + 1 :]
+                return
 
     def read(self) -> Iterator[LogLine]:
         """Yield the lines that have been completed since the last call."""
@@ -97,9 +128,6 @@ class LogReader:
             os.close(self._file)
         self._file = self._newer.pop()
         self._rest = b""
-        if 0 <= self._max_bytes < os.fstat(self._file).st_size:
-            os.lseek(self._file, -self._max_bytes, os.SEEK_END)
-            self._rest = b"x" * MAX_RAW_LINE_BYTES  # overlong, so the partial first line is skipped
 
     def _drain(self) -> Iterator[LogLine]:
         while chunk := os.read(self._file, CHUNK):
@@ -132,9 +160,9 @@ class LineSelection:
     tail: int = -1
 
     def of(self, lines: Iterator[LogLine]) -> Iterator[LogLine]:
-        """Return the selected lines."""
+        """Yield the selected lines."""
         wanted = (line for line in lines if self.since <= 0 or _seconds(line.timestamp) >= self.since)
-        return wanted if self.tail < 0 else iter(deque(wanted, maxlen=self.tail))
+        yield from wanted if self.tail < 0 else deque(wanted, maxlen=self.tail)
 
 
 async def read_log(
@@ -144,9 +172,11 @@ async def read_log(
 
     Raises RuntimeDriverError where rotation has deleted unread lines.
     """
-    reader = LogReader(path, TAIL_BYTES if wanted.tail >= 0 else -1)
+    reader = LogReader(path)
     try:
         with watch.changes(str(path.parent)) if watch else contextlib.nullcontext() as changed:
+            if wanted.tail >= 0:
+                await asyncio.to_thread(reader.skip_to_last, wanted.tail)
             lines = wanted.of(reader.read())
             is_over = False
             while True:

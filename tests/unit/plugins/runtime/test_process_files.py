@@ -13,8 +13,8 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResourc
 from windlass_hostlib.workers import DirectoryWatch
 from windlass_runtime import pod_cgroups
 from windlass_runtime.linux import capabilities, cgroups, identity, rootfs, syscalls
-from windlass_runtime.process import files, frames, records, stats, translate
-from windlass_runtime.process.crilog import MAX_PIECE, LogWriter, rotated
+from windlass_runtime.process import files, frames, logfile, records, stats, translate
+from windlass_runtime.process.crilog import MAX_PIECE, LogWriter, parse_line, rotated
 from windlass_runtime.process.driver import build
 from windlass_runtime.process.images.store import LocalImage
 from windlass_runtime.process.logfile import LineSelection, LogReader, read_log
@@ -110,6 +110,33 @@ async def test_the_last_lines_of_an_endless_file(log):
         file.seek(0, os.SEEK_END)
         file.write(b"".join(b"\n" + line + str(n).encode() for n in range(100)) + b"\n")
     assert [found.content for found in await read(log, tail=2)] == [b"98\n", b"99\n"]
+
+
+@pytest.mark.parametrize("chunk_bytes", [1, 7, 48, 4096])
+async def test_a_tail_parses_only_its_lines_in_whichever_files_they_are(log, monkeypatch, chunk_bytes):
+    writer = LogWriter(log, rotate_bytes=500, max_files=10)
+    lines = [f"line {number}\n".encode() for number in range(40)]
+    for line in lines:
+        writer.feed("stdout", line)
+    with log.open("ab") as file:
+        file.write(b"2026-01-01T00:00:00.000000000Z stdout F not complete")
+    parsed = []
+    monkeypatch.setattr(logfile, "TAIL_CHUNK", chunk_bytes)
+    monkeypatch.setattr(logfile, "parse_line", lambda raw: parsed.append(raw) or parse_line(raw))
+    descriptors = len(list(Path("/proc/self/fd").iterdir()))
+    for tail in range(43):
+        parsed.clear()
+        assert [line.content for line in await read(log, tail=tail)] == lines[max(40 - tail, 0) :]
+        assert len(parsed) == min(tail, 40)
+    assert len(list(Path("/proc/self/fd").iterdir())) <= descriptors
+
+
+async def test_a_tail_does_not_search_all_of_an_endless_line(log):
+    with log.open("wb") as file:
+        file.truncate(100 << 30)
+        file.seek(0, os.SEEK_END)
+        file.write(b"\n2026-01-01T00:00:00.000000000Z stdout F last\n")
+    assert [line.content for line in await read(log, tail=5)] == [b"last\n"]
 
 
 async def test_following_ends_with_the_container(log):

@@ -30,8 +30,10 @@ from windlass_hostagent.dns_server.wire import (
     Question,
     RejectedQueryError,
     code_of,
+    encode_alone,
     fit,
     pack,
+    pack_negative,
     parse_question,
     resource_record,
 )
@@ -61,6 +63,7 @@ class DnsServer:
         self._allowed = tuple(allowed)
         self._known_sources: dict[str, bool] = {}
         self._responses = ResponseCache()
+        self._soa = encode_alone(resolver.soa(), resolver.zone.ttl)
 
     def forget(self, services: Iterable[ServiceKey]) -> None:
         """Drop the cached responses for Services that have changed, or whose endpoints have."""
@@ -132,6 +135,8 @@ class DnsServer:
         return await self.respond_later(data, question, source, tcp=True)
 
     def _pack(self, question: Question, answer: Answer) -> bytes:
+        if not answer.records and answer.code in (NOERROR, NXDOMAIN):
+            return pack_negative(question, answer.code, self._soa)
         zone = self._resolver.zone
         qname = question.request.q.qname
         records = list(answer.records)
@@ -140,12 +145,10 @@ class DnsServer:
         def written(items: Sequence[Record]) -> list[Any]:
             return [resource_record(item, zone.ttl, qname, question.labels) for item in items]
 
-        is_negative = not records and answer.code in (NOERROR, NXDOMAIN)
         return pack(
             question,
             answer.code,
             answers=written(records),
-            authority=written([self._resolver.soa()]) if is_negative else (),
             additional=written(answer.additional),
             authoritative=answer.code in (NOERROR, NXDOMAIN),
         )

@@ -6,16 +6,18 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from dnslib import CNAME, EDNS0, QTYPE, RDMAP, RR, SOA, DNSHeader, DNSLabelError, DNSRecord
+from dnslib import CNAME, EDNS0, QTYPE, RDMAP, RR, SOA, DNSBuffer, DNSHeader, DNSLabelError, DNSRecord
 
 from windlass_hostagent.dns_server.records import FORMERR, NOERROR, NOTIMP, REFUSED, SERVFAIL, Labels, Record
 
 HEADER = struct.Struct("!HHHHHH")
 HEADER_SIZE = 12
 RESPONSE_BIT = 0x8000
+AUTHORITATIVE_BIT = 0x0400
 TRUNCATED_BIT = 0x0200
 OPCODE_MASK = 0x7800
 RECURSION_DESIRED_BIT = 0x0100
+RECURSION_AVAILABLE_BIT = 0x0080
 PLAIN_SIZE = 512
 """The maximum size of a UDP message without EDNS (RFC 1035, section 4.2.1)."""
 LARGEST_UDP = 1232
@@ -37,6 +39,7 @@ REFUSED_TYPES = ("ANY", "AXFR", "IXFR", "MAILA", "MAILB")
 class Question:
     """A parsed query. `limit` is the largest datagram that the client accepts."""
 
+    data: bytes
     request: Any
     labels: Labels
     type: str
@@ -85,6 +88,7 @@ def parse_question(data: bytes) -> Question:
         raise RejectedQueryError(bytes(reply.pack()))
     kind = str(QTYPE.get(queried.qtype, queried.qtype))
     question = Question(
+        data,
         request,
         labels,
         kind,
@@ -124,7 +128,6 @@ def pack(
     code: int,
     *,
     answers: Iterable[Any] = (),
-    authority: Iterable[Any] = (),
     additional: Iterable[Any] = (),
     authoritative: bool = False,
 ) -> bytes:
@@ -134,7 +137,6 @@ def pack(
     """
     reply = new_reply(question.request, code, authoritative=authoritative)
     reply.add_answer(*answers)
-    reply.add_auth(*authority)
     options = [EDNS0(udp_len=LARGEST_UDP)] if question.edns else []
     reply.ar = [*additional, *options]
     try:
@@ -145,6 +147,26 @@ def pack(
     except DNSLabelError:
         return pack(question, SERVFAIL)
     return bytes(packed)
+
+
+def encode_alone(record: Record, ttl: int) -> bytes:
+    """Encode a record without compression, so that it is valid at any place of any message."""
+    buffer = DNSBuffer()
+    buffer.encode_name = buffer.encode_name_nocompress
+    resource_record(record, ttl, None, ()).pack(buffer)
+    return bytes(buffer.data)
+
+
+def pack_negative(question: Question, code: int, soa: bytes) -> bytes:
+    """Encode an authoritative response without answers. `soa` is a result of `encode_alone`.
+
+    Most queries get one, because clients try each name in their search domains first.
+    """
+    data = question.data
+    identity, flags = HEADER.unpack_from(data)[:2]
+    flags = flags & RECURSION_DESIRED_BIT | RESPONSE_BIT | AUTHORITATIVE_BIT | RECURSION_AVAILABLE_BIT | code
+    header = HEADER.pack(identity, flags, 1, 0, 1, int(question.edns))
+    return header + data[HEADER_SIZE : question_end(data)] + soa + (OPTIONS if question.edns else b"")
 
 
 def fit(question: Question, packed: bytes, *, tcp: bool = False) -> bytes:

@@ -87,6 +87,21 @@ async def test_a_response_is_authoritative_short_lived_and_keeps_the_querys_case
     assert str(reply.rr[0].rdata) == "10.96.0.20"
 
 
+@pytest.mark.parametrize("size", [0, 4096])
+@pytest.mark.parametrize("recursion", [0, 1])
+async def test_a_negative_response_repeats_the_query(server, size, recursion):
+    request = DNSRecord.parse(query(f"Missing.SHOP.{SVC}", size=size))
+    request.header.rd = recursion
+    request.header.cd = 1
+    reply = await ask(server, bytes(request.pack()))
+    header = reply.header
+    assert (header.id, header.qr, header.aa, header.ra, header.cd) == (4711, 1, 1, 1, 0)
+    assert (header.rd, header.rcode) == (recursion, 3)
+    assert str(reply.q.qname) == f"Missing.SHOP.{SVC}."
+    assert [QTYPE[record.rtype] for record in reply.ar] == (["OPT"] if size else [])
+    assert str(reply.auth[0].rdata) == "ns.dns.cluster.local. hostmaster.cluster.local. 1 7200 1800 86400 5"
+
+
 async def test_nothing_comes_with_the_zones_soa(server):
     for name, code in ((f"none.shop.{SVC}", 3), (f"_tcp.web.shop.{SVC}", 0)):
         reply = await ask(server, query(name))

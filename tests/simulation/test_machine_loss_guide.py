@@ -4,7 +4,6 @@ The rig forms the cluster, because its machines have no sshd and no systemd. The
 """
 
 import io
-import json
 import os
 import shutil
 import subprocess
@@ -23,7 +22,7 @@ from tests.support.pebble import run_pebble
 from tests.support.repository import ROOT
 from tests.support.saved_images import Saved, docker_archive
 from tests.support.simulator.clients import expect, retry
-from tests.support.simulator.databases import VARIABLE, image_archive
+from tests.support.simulator.databases import VARIABLE, image_archive, image_layers
 from tests.support.simulator.files.servers import PROGRAMS
 from tests.support.simulator.rig import simulated_rig
 from tests.support.simulator.world import at_once
@@ -47,10 +46,8 @@ def application_archive(folder, outside):
         for name in ("python", "uvicorn"):
             (folder / name).chmod(0o755)
             tar.add(folder / name, f"usr/local/bin/{name}")
-    with tarfile.open(image_archive()) as base:
-        layers = [base.extractfile(name).read() for name in json.load(base.extractfile("manifest.json"))[0]["Layers"]]
     config = {"WorkingDir": "/app", "Env": ["PATH=/usr/local/bin:/usr/bin"]}
-    return docker_archive(Saved([*layers, top.getvalue()], config=config))
+    return docker_archive(Saved([*image_layers(), top.getvalue()], config=config))
 
 
 def push_images(rig, folder):

@@ -14,6 +14,10 @@ NEEDED_APPLETS = ("chmod", "cut", "grep", "rm", "sha256sum")
 
 
 def garage_archive():
+    return docker_archive(Saved(garage_layers(), ["garage:1"]))
+
+
+def garage_layers():
     files = {}
     for name in PROGRAMS:
         path = shutil.which(name)
@@ -24,4 +28,4 @@ def garage_archive():
             files[library[1:] if is_loader else f"lib/{Path(library).name}"] = library
     entries = [entry(name, Path(path).read_bytes(), mode=0o755) for name, path in files.items()]
     links = [entry(f"bin/{name}", kind=tarfile.SYMTYPE, link="busybox") for name in {*NEEDED_APPLETS} - {*APPLETS}]
-    return docker_archive(Saved([busybox_layer(), layer(*entries, *links)], ["garage:1"]))
+    return [busybox_layer(), layer(*entries, *links)]

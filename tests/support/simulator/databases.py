@@ -2,9 +2,11 @@
 
 import base64
 import itertools
+import json
 import os
 import select
 import subprocess
+import tarfile
 import threading
 import time
 from contextlib import contextmanager, suppress
@@ -23,6 +25,12 @@ def image_archive():
     """Return the file in which `docker save` has stored the image of the extension's Dockerfile, or None."""
     path = os.environ.get(VARIABLE)
     return Path(path) if path else None
+
+
+def image_layers():
+    with tarfile.open(image_archive()) as archive:
+        [manifest] = json.load(archive.extractfile("manifest.json"))
+        return [archive.extractfile(name).read() for name in manifest["Layers"]]
 
 
 def push_image(rig):

@@ -99,6 +99,12 @@ class Machine:
             self.power_off()
         self._image.unlink(missing_ok=True)
 
+    def start_docker(self):
+        """Start a daemon with the default options. Its socket is in the machine's own /run."""
+        self.run("sh", "-c", 'dockerd --data-root="$PWD/docker" >dockerd.log 2>&1 &')
+        is_ready = "docker info >/dev/null 2>&1 && echo ready"
+        wait_until(lambda: self.run("sh", "-c", is_ready, check=False), details=lambda: self.run("cat", "dockerd.log"))
+
     def sync(self):
         self.run("sync", "--file-system", self.disk)
 

@@ -25,8 +25,9 @@ MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/wind
 class Rig:
     """`machines` has the three members. `world.shared` is a directory that all of them see."""
 
-    def __init__(self, world):
+    def __init__(self, world, runtime):
         self.world = world
+        self.runtime = runtime
         self.machines = []
         self.struck = []
         """The machines that have a fault now."""
@@ -78,7 +79,7 @@ class Rig:
 
     @property
     def _node_options(self):
-        return "--runtime=process", f"--config={self.world.config}"
+        return f"--runtime={self.runtime}", f"--config={self.world.config}"
 
     def _boot(self):
         # A replacement takes the site of a destroyed machine in time, because the router has only 15.
@@ -87,6 +88,8 @@ class Rig:
         source = self.operator if self.machines else None
         machine = self.world.new_machine(name, installation_of=source)
         machine.python = self._python or machine.python
+        if self.runtime == "docker":
+            machine.start_docker()
         return machine
 
     def check_writable(self, machine):
@@ -170,7 +173,7 @@ def linked_environment(prefix, extensions):
 
 
 @contextmanager
-def simulated_rig(root):
+def simulated_rig(root, runtime="process"):
     root.chmod(0o755)
     with simulated_world(root) as world:
-        yield Rig(world)
+        yield Rig(world, runtime)

@@ -22,6 +22,8 @@ RESPONSES = (WindlassError, NotImplementedError)
 """The exceptions with which a driver declines."""
 SLOW_METRIC_SECONDS = 5.0
 """Below the time after which the autoscaler gives up."""
+SLOW_PREPARER_FACTOR = 20
+"""An image's build takes minutes."""
 
 
 def _unchanged(built: Any, _calls: PluginCalls, _name: str) -> Any:
@@ -50,6 +52,11 @@ def _metrics_source(source: Any, calls: PluginCalls, name: str) -> Any:
     return _driver("windlass.plugin.interfaces.metrics:MetricsSource", errors, source, calls, name)
 
 
+def _preparer(preparer: Any, calls: PluginCalls, name: str) -> Any:
+    calls.slow_seconds *= SLOW_PREPARER_FACTOR
+    return _driver("windlass.plugin.interfaces.preparer:Preparer", _FOR_FILES, preparer, calls, name)
+
+
 _IN_STORES = Errors(expected=RESPONSES, unchanged=(OSError,), shows_text=False)
 _IN_FORMATS = Errors(expected=RESPONSES)
 _FOR_FILES = Errors(expected=RESPONSES, raised=PluginError)
@@ -60,7 +67,7 @@ _BY_SPEC: Mapping[Callable[[], object], Guard] = {
     hookspecs.register_authorizers: _wrapped_in(NamedAuthorizer),
     hookspecs.register_admission_plugins: _wrapped_in(GuardedAdmission),
     hookspecs.register_manifest_formats: partial(_driver, "windlass.plugin.formats:ManifestFormat", _IN_FORMATS),
-    hookspecs.register_preparers: partial(_driver, "windlass.plugin.interfaces.preparer:Preparer", _FOR_FILES),
+    hookspecs.register_preparers: _preparer,
     hookspecs.register_trace_formats: partial(_driver, "windlass.plugin.traces:TraceFormat", _FOR_FILES),
     hookspecs.register_schedulers: guarded_factory,
     hookspecs.register_scheduler_plugins: _wrapped_in(GuardedMethods),

@@ -32,7 +32,7 @@ def _disown(restore: Restore) -> None:
         patch = f'{{"spec": {{"takeOverFrom": ["{previous}"]}}}}'
         restore.warnings.append(
             f"the DNS records in {domain_of(zone)} still belong to the original cluster. To point them at this one, "
-            f"run `windlass patch dnszone {domain_of(zone)} --type merge -p '{patch}'`"
+            f"run `kubectl patch dnszone {domain_of(zone)} --type merge -p '{patch}'`"
         )
 
 

@@ -61,7 +61,7 @@ def similar(name: str, known: Iterable[str], cutoff: float = 0.7) -> str:
 def did_you_mean(name: str, known: Iterable[str]) -> str:
     """Return a question that names the most similar known name, with a space after it, or ''."""
     close = similar(name, known)
-    return f'Did you mean "{close}"? ' if close else ""
+    return f'Did you mean "{close}"? ' if close and close != name else ""
 
 
 def labels_text(labels: Mapping[str, str]) -> str:

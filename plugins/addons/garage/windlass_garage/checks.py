@@ -28,7 +28,7 @@ def examine_store(store: Obj, _cluster: object) -> Iterator[Problem]:
         yield Problem("CopiesUnavailable", cause, fix, [*ids, *obstacle], grace_seconds=None)
     elif down:
         cause = f"Files have only two of their three copies, because the server on {down[0]} is down."
-        fix = f"Start that machine. If it is lost, run `windlass remove {down[0]}`, and add another one."
+        fix = f"Start that machine. If it is lost and still a node, run `windlass remove {down[0]}`. Then add another."
         yield Problem("CopyMissing", cause, fix, obstacle, grace_seconds=None)
     elif obstacle:
         cause = "The servers that keep the files cannot follow a change of the nodes."

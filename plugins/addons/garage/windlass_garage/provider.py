@@ -17,6 +17,8 @@ from windlass_garage.names import BUCKETS, COPIES, PLUGIN, STORE, STORES, SYSTEM
 from windlass_images.public import push_dockerfile
 
 OWN_OPTIONS = ("image", "directory", "nodes")
+REGISTRY = "windlass.internal"
+PUSH_IMAGE = f"run `windlass images push IMAGE garage:2 -n {SYSTEM}`. Then pass `-o image={REGISTRY}/{SYSTEM}/garage:2`"
 MOUNT_OPTIONS = {"timeout": "5s"}
 """A mount that waits for a server on a dead machine then tries another one."""
 
@@ -67,13 +69,20 @@ class ClusterStorage:
         if len(nodes) < COPIES:
             raise WindlassError(f"three copies need {COPIES} nodes, and the cluster has {len(nodes)} for them")
         if "image" not in spec:
-            request.report("building Garage's image with Docker; to use one of your own, pass `-o image=IMAGE`")
-            spec["image"] = await push_dockerfile(self._client, SYSTEM, "garage", Path(__file__).with_name("image"))
+            spec["image"] = await self._build_image(request.report)
         if not stores:
             await self._client.create(STORES, {"metadata": {"name": STORE}, "spec": spec})
         elif spec != stores[0]["spec"]:
             replacement = [{"op": "replace", "path": "/spec", "value": spec}]
             await self._client.patch(STORES, STORE, replacement, patch_type="application/json-patch+json")
+
+    async def _build_image(self, report: Callable[[str], None]) -> str:
+        report("building Garage's image with Docker")
+        directory = Path(__file__).with_name("image")
+        try:
+            return await push_dockerfile(self._client, SYSTEM, "garage", directory)
+        except WindlassError as error:
+            raise WindlassError(f"{error}\nOr build {directory} elsewhere, and {PUSH_IMAGE}") from error
 
     async def _wait_until_ready(self, name: str, report: Callable[[str], None]) -> Obj:
         report("waiting for Garage")
@@ -93,6 +102,9 @@ def _bucket_of(class_name: str) -> str:
 
 def _spec_of(request: StorageRequest) -> Obj:
     spec: Obj = {key: request.options[key] for key in ("image", "directory") if key in request.options}
+    image = spec.get("image", "")
+    if image.startswith(f"{REGISTRY}/") and not image.startswith(f"{REGISTRY}/{SYSTEM}/"):
+        raise WindlassError(f"--option image: Garage's pods cannot pull from another namespace, so {PUSH_IMAGE}")
     if "nodes" in request.options:
         pairs = [text.partition("=") for text in request.options["nodes"].split(",") if text]
         if not all(separator for _, separator, _ in pairs):

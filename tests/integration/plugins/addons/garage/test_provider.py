@@ -35,6 +35,8 @@ def test_the_image_is_built_once_and_the_class_keeps_its_key(windlass_cluster_fa
         provide(cluster, nodes="disk=large")
     with pytest.raises(WindlassError, match="expected labels"):
         provide(cluster, nodes="large")
+    with pytest.raises(WindlassError, match="-n kube-system"):
+        provide(cluster, image="windlass.internal/default/garage:2")
     assert cluster.list("filestores") == []
 
     bucket = provide(cluster, directory="/files")

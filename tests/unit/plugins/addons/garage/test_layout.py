@@ -83,3 +83,7 @@ def test_a_change_does_not_wait_for_a_dead_former_member(acknowledged, skip):
 
 def test_a_change_waits_for_a_member_that_will_return():
     assert plan(servers("abd", "abcd", version=2, acknowledged={"c": 1}), "abcd") == Plan()
+
+
+def test_without_a_response_nothing_changes():
+    assert plan_layout([], {"node-a"}, known_version=0, lost=()) == Plan(obstacle="no server responds")

@@ -26,7 +26,8 @@ class FailedBlocks:
     async def call(self, endpoint, key=None, **_):
         if endpoint != "InspectObject":
             node = {"id": "a", "isUp": True, "draining": False, "dataPartition": {"total": 2, "available": 1}}
-            return {"layoutVersion": 1, "nodes": [node]}
+            former = {"id": "b", "isUp": False, "draining": True}
+            return {"layoutVersion": 1, "nodes": [node, former]}
         state = self._files[key]
         if state in ("NoSuchKey", "ServiceUnavailable"):
             raise GarageError("failed", state)
@@ -48,3 +49,8 @@ class FailedBlocks:
 async def test_a_server_lacks_blocks_unless_no_closed_file_can_need_them(files, lacks_blocks):
     [server] = await take_survey([FailedBlocks(files)])
     assert server.lacks_blocks is lacks_blocks
+
+
+async def test_a_former_member_that_is_down_is_draining_and_not_connected():
+    [server] = await take_survey([FailedBlocks([])])
+    assert (server.connected, server.draining) == ({"a"}, {"b"})

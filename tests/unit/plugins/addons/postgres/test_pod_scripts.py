@@ -33,7 +33,7 @@ def load(monkeypatch, tmp_path):
         monkeypatch.setattr("sys.stdin", SimpleNamespace(buffer=io.BytesIO(content)))
         monkeypatch.setattr("subprocess.run", lambda line, **_: programs.append(line) or SimpleNamespace(returncode=0))
         load_dump.main(size or len(content), "app", str(tmp_path))
-        assert "--single-transaction" in programs[0]
+        assert {"--single-transaction", f"--command={load_dump.BEGIN}"} & set(programs[0])
         return programs[0][0]
 
     return load

@@ -147,7 +147,7 @@ def test_a_deleted_database_keeps_its_data(rig):
     rows = before.stored()
     rig.operator.windlass("postgres", "delete", "shop")
     retry(lambda: expect(not by_name(rig.operator, PODS), "a pod still runs"))
-    assert "with the data that it had before" in rig.operator.windlass("postgres", "create", "shop")
+    assert "with the data and the spec that it had before" in rig.operator.windlass("postgres", "create", "shop")
     after = Database(rig, "shop")
     assert (retry(after.stored), after.environment["DATABASE_URL"]) == (rows, before.environment["DATABASE_URL"])
 

@@ -55,7 +55,7 @@ class Rig:
 
     # The cluster
 
-    def start(self, extensions, *, from_wheels):
+    def start(self, extensions, *, from_wheels, machines=3):
         if from_wheels:
             self.world.installation = make_environment(self.world.root / "environment").parents[1]
         else:
@@ -64,7 +64,7 @@ class Rig:
         self.machines.append(first)
         options = ("--store=zookeeper", f"--node-ip={first.host.address}", "--no-encrypt")
         first.windlass("up", *options, *self._node_options)
-        self.machines += [self.join(), self.join()]
+        self.machines += [self.join() for _ in range(machines - 1)]
         for name in extensions if from_wheels else ():
             wheel = build_wheel(name, self.world.root / f"build-{name}")
             first.windlass("plugins", "install", "--cluster", wheel, "--no-index", "--settle-seconds=0")

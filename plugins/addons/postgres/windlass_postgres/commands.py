@@ -1,10 +1,10 @@
 """`windlass postgres`."""
 
+import json
 import os
 import shutil
 import sys
 import tempfile
-import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -17,11 +17,12 @@ from windlass import ConfigError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import ENDPOINTS, PERSISTENTVOLUMECLAIMS, PODS, SECRETS, STATEFULSETS
 from windlass.client import Client
 from windlass.commands import Columns, Scope, Seconds, all_namespaces_option, confirm, scoped_command
-from windlass.objects import get_condition
+from windlass.objects import annotations_of, is_being_deleted
 from windlass_postgres.images import build_image, provide_image
-from windlass_postgres.names import APPLICATION, DATABASES, SCRIPTS, Names
+from windlass_postgres.names import APPLICATION, DATABASES, LAST_SPEC, SCRIPTS, Names
 from windlass_postgres.repositories import use_repository
 from windlass_postgres.sessions import run_in_primary
+from windlass_postgres.waiting import wait_for_archive, wait_until_ready
 
 STDIN = 0
 FLUSH_ARCHIVE = (
@@ -55,16 +56,43 @@ def _command(name: str) -> Callable[[Callable[..., None]], click.Command]:
 
 @_command("create")
 @click.argument("name")
-@click.option("--instances", default=3, show_default=True, help="How many machines have a copy.")
-@click.option("--size", default="10Gi", show_default=True, help="The size of each copy's volume.")
+@click.option("--instances", type=int, help="How many machines have a copy.  [default: 3]")
+@click.option("--size", help="The size of each copy's volume.  [default: 10Gi]")
 @click.option("--storage-class", "storageClassName", help="The class of the volumes.")
 @click.option("--image", help="An image of your own. By default, Docker builds one at the first use.")
 @repository_option
 @timeout_option
 def create(scope: Scope, name: str, repository: str, timeout: float, **spec: Any) -> None:
-    """Create a database, and wait until all its instances run."""
-    _create(scope, name, {key: value for key, value in spec.items() if value is not None}, repository)
-    _wait(scope, name, timeout)
+    """Create a database, and wait until all its instances run.
+
+    If a deleted one of that name has left its data, its spec provides the defaults.
+    """
+    spec = _last_spec(scope, name) | _given(spec)
+    _create(scope, name, spec, repository)
+    wait_until_ready(scope, name, timeout)
+    if repository:
+        wait_for_archive(scope, name, timeout)
+
+
+def _given(options: Obj) -> Obj:
+    return {key: value for key, value in options.items() if value is not None}
+
+
+def _has_data(scope: Scope, name: str) -> bool:
+    names = Names(name, scope.namespace)
+    claims = scope.items(PERSISTENTVOLUMECLAIMS, names.selector)
+    return any(names.is_claim(claim["metadata"]["name"]) and not is_being_deleted(claim) for claim in claims)
+
+
+def _last_spec(scope: Scope, name: str) -> Obj:
+    """Return the spec of a deleted database whose data is left, or {}."""
+    spec: Obj = {}
+    if _has_data(scope, name):
+        with suppress(NotFoundError):
+            secret = scope.get(SECRETS, Names(name, scope.namespace).server_secret)
+            spec = json.loads(annotations_of(secret).get(LAST_SPEC, "{}"))
+    spec.pop("restore", None)
+    return spec
 
 
 def _create(scope: Scope, name: str, spec: Obj, repository: str) -> None:
@@ -75,34 +103,11 @@ def _create(scope: Scope, name: str, spec: Obj, repository: str) -> None:
     scope.write("POST", path, database, params={"dryRun": "All"})  # a mistake should not cost a build
     if not spec.get("image"):
         scope.run(lambda client: provide_image(client, scope.namespace))
-    has_data = bool(scope.items(PERSISTENTVOLUMECLAIMS, Names(name, scope.namespace).selector))
+    has_data = _has_data(scope, name)
     if has_data and "restore" in spec:
         raise ConfigError(f"a deleted database {name} has left its data; choose another name")
     scope.write("POST", path, database)
-    click.echo(f"postgres/{name} created{', with the data that it had before' if has_data else ''}")
-
-
-def _wait(scope: Scope, name: str, timeout_seconds: float) -> None:
-    deadline = time.monotonic() + timeout_seconds
-    shown = ""
-    while True:
-        database = scope.get(DATABASES, name)
-        status = database.get("status") or {}
-        ready = get_condition(database, "Ready") or {}
-        wanted = database["spec"]["instances"]
-        line = f"postgres/{name}: {status.get('readyInstances', 0)} of {wanted} instances are ready"
-        if line != shown:
-            click.echo(line)
-            shown = line
-        is_current = status.get("observedGeneration") == database["metadata"]["generation"]
-        if is_current and status.get("readyInstances") == wanted and not status.get("updating"):
-            click.echo(f"The Secret {Names.of(database).scope} has DATABASE_URL.")
-            return
-        if ready.get("reason") == "NameTaken":
-            raise WindlassError(f"postgres/{name}: {ready['message']}")
-        if time.monotonic() > deadline:
-            raise WindlassError(f"postgres/{name} is not ready yet; see `windlass why -n {scope.namespace}`")
-        time.sleep(1)
+    click.echo(f"postgres/{name} created{', with the data and the spec that it had before' if has_data else ''}")
 
 
 @_command("list")
@@ -151,11 +156,10 @@ def import_dump(scope: Scope, name: str, file: IO[bytes], role: str) -> None:
             raise ConfigError("the dump is empty")
         command = ["python3", f"{SCRIPTS}/load_dump.py", str(size), role]
         if run_in_primary(scope, name, command, stdin=file.fileno()):
-            raise WindlassError(
-                f"postgres/{name}: the import has failed. If the dump names owners, create it with "
-                "`pg_dump --format=custom`. If it creates extensions, add them first with `psql --superuser`"
-            )
+            raise WindlassError(f"postgres/{name}: the import has failed")
     click.echo(f"postgres/{name}: imported {size} bytes")
+    if role != APPLICATION:
+        click.echo(f"note: the role {APPLICATION} can use only those of the new objects that you grant to it", err=True)
 
 
 @_command("dump")
@@ -203,15 +207,19 @@ def restore(scope: Scope, source: str, name: str, repository: str, timeout: floa
         raise ConfigError("the new database needs another name, because it has an archive of its own")
     spec: Obj = {}
     with suppress(NotFoundError):
-        spec = scope.get(DATABASES, source)["spec"]
+        original = scope.get(DATABASES, source)
+        spec = original["spec"]
+        if (original.get("status") or {}).get("parameterError"):
+            click.echo(f"warning: the parameters of postgres/{source} are invalid, and are not copied", err=True)
+            spec.pop("parameters", None)
     if not (repository or spec.get("backup")):
         raise ConfigError(f"postgres/{source} is deleted or has no archive; if it had one, name its --repository")
     if spec.get("backup") and not spec["backup"].get("readOnly"):
         _flush_archive(scope, source)
-    spec |= {key: value for key, value in options.items() if value is not None}
+    spec |= _given(options)
     spec["restore"] = {"source": source, "time": moment}
     _create(scope, name, spec, repository)
-    _wait(scope, name, timeout)
+    wait_until_ready(scope, name, timeout, is_restoring=True)
 
 
 def _flush_archive(scope: Scope, name: str) -> None:
@@ -230,6 +238,26 @@ def archive(scope: Scope, name: str, repository: str, timeout: float) -> None:
     scope.get(DATABASES, name)
     backup = scope.run(lambda client: use_repository(client, repository, scope.namespace))
     _change(scope, name, {"backup": {**backup, "readOnly": None}}, timeout)
+    wait_for_archive(scope, name, timeout)
+
+
+@_command("set")
+@click.argument("name")
+@click.argument("parameters", metavar="[SETTING=VALUE]...", nargs=-1)
+@click.option("--instances", type=int, help="How many machines have a copy.")
+@click.option("--size", help="The size of each copy's volume.")
+@timeout_option
+def set_spec(scope: Scope, name: str, parameters: Sequence[str], timeout: float, **options: Any) -> None:
+    """Change a database. `SETTING=` restores the default of one of PostgreSQL's settings."""
+    spec = _given(options)
+    for parameter in parameters:
+        setting, is_assignment, value = parameter.partition("=")
+        if not is_assignment:
+            raise click.BadParameter(f"write {parameter}=VALUE", param_hint="SETTING")
+        spec.setdefault("parameters", {})[setting.lower()] = value or None
+    if not spec:
+        raise click.UsageError("name a setting, --instances or --size")
+    _change(scope, name, spec, timeout)
 
 
 @_command("build")
@@ -251,7 +279,7 @@ def upgrade(scope: Scope, name: str, image: str | None, timeout: float) -> None:
 
 def _change(scope: Scope, name: str, spec: Obj, timeout_seconds: float) -> None:
     scope.run(lambda client: client.patch(DATABASES, name, {"spec": spec}, scope.namespace))
-    _wait(scope, name, timeout_seconds)
+    wait_until_ready(scope, name, timeout_seconds)
 
 
 @_command("delete")

@@ -20,12 +20,13 @@ from windlass.apis.resources import (
     STATEFULSETS,
 )
 from windlass.client import Client
-from windlass.objects import labels_of
+from windlass.objects import annotations_of, apply_merge_patch, labels_of
 from windlass.operators import Handling, Operator, TemporaryError
 from windlass_postgres import credentials, manifests
 from windlass_postgres.metrics import add_gauges
-from windlass_postgres.names import DATABASES, SCOPE_LABEL, Names, database_of
+from windlass_postgres.names import DATABASES, LAST_SPEC, SCOPE_LABEL, Names, database_of
 from windlass_postgres.observing import Observed, pod_state, record_state
+from windlass_postgres.parameters import check_parameters
 from windlass_postgres.planning import Plan, plan
 from windlass_postgres.status import hopeless_standbys, status_of
 
@@ -55,7 +56,9 @@ async def sync(it: Handling[Obj]) -> None:
     """Take the next step. The timer is for the lag, the duration of a stall, and lost nodes."""
     now = it.context.clock.now()
     observed = await _observe(it.context.client, it.obj)
-    it.status.update(status_of(observed, now))
+    checked = await check_parameters(it.context.client, it.context.clock, observed)
+    observed = replace(observed, database=apply_merge_patch(it.obj, {"status": checked}))
+    it.status.update(checked | status_of(observed, now))
     step = plan(observed, hopeless_standbys(it.status, now))
     try:
         await _provide(it, observed, step)
@@ -108,6 +111,10 @@ async def _provide(it: Handling[Obj], observed: Observed, step: Plan) -> None:
         changes = {"metadata": {"annotations": {"config": json.dumps(step.config)}}}
         await client.patch(ENDPOINTS, f"{names.scope}-config", changes, names.namespace)
     server = await own(SECRETS, credentials.server_secret(names, it.context.clock.now()), is_data=True)
+    last_spec = json.dumps(it.obj["spec"], sort_keys=True)
+    if annotations_of(server).get(LAST_SPEC) != last_spec:
+        changes = {"metadata": {"annotations": {LAST_SPEC: last_spec}}}
+        await client.patch(SECRETS, names.server_secret, changes, names.namespace)
     await own(SECRETS, credentials.application_secret(names, server))
     for ordinal in step.ordinals:
         if names.claim(ordinal) not in observed.claims:

@@ -122,7 +122,7 @@ def pod_template(database: ObjView) -> Obj:
         add_archive(pod, names, spec)
     annotations = {
         TEMPLATE_DIGEST: _digest(pod),
-        SETTINGS_DIGEST: _digest(spec.get("parameters") or {}),
+        SETTINGS_DIGEST: parameters_digest(spec),
         "kubectl.kubernetes.io/default-container": CONTAINER,
     }
     return {"metadata": {"labels": names.labels, "annotations": annotations}, "spec": pod}
@@ -164,6 +164,11 @@ def _container(names: Names, spec: ObjView) -> Obj:
             {"name": "server", "mountPath": "/etc/windlass/server"},
         ],
     }
+
+
+def parameters_digest(spec: ObjView) -> str:
+    """Return a short text that changes with `spec.parameters`."""
+    return _digest(spec.get("parameters") or {})
 
 
 def _digest(value: object) -> str:

@@ -17,6 +17,8 @@ SETTINGS_DIGEST = f"{GROUP}/settings"
 """Annotations of a pod: what it was created from."""
 ARCHIVE_REPORT = f"{GROUP}/archive"
 """An annotation of a pod, which `pod/archive.py` writes."""
+LAST_SPEC = f"{GROUP}/spec"
+"""An annotation of the instances' Secret, which outlasts the database. `postgres create` continues with it."""
 MAJOR_VERSION = 17
 """The version in image/Dockerfile."""
 IMAGE = f"{PLUGIN}:{MAJOR_VERSION}"

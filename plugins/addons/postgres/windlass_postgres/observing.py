@@ -31,7 +31,7 @@ def pod_state(pod: Obj) -> object:
 
 def record_state(record: Obj) -> object:
     """Return what the operator reads of a record. Patroni renews its lease every second, so that is left out."""
-    return [annotations_of(record).get(key) for key in ("leader", "sync_standby", "config")]
+    return [annotations_of(record).get(key) for key in ("leader", "sync_standby", "config", "initialize")]
 
 
 @dataclass(frozen=True)
@@ -80,6 +80,16 @@ class Observed:
     def names(self) -> Names:
         """The names of the database's objects."""
         return Names.of(self.database)
+
+    @property
+    def status(self) -> Obj:
+        """The database's status."""
+        return self.database.get("status") or {}
+
+    @property
+    def has_data(self) -> bool:
+        """Whether an instance has ever started."""
+        return bool(self._recorded("-config", "initialize"))
 
     @cached_property
     def ordinals(self) -> range:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.objects import annotations_of, compare_quantities, is_being_deleted, is_ready
-from windlass_postgres.manifests import pod_template
+from windlass_postgres.manifests import parameters_digest, pod_template
 from windlass_postgres.names import SETTINGS_DIGEST, TEMPLATE_DIGEST, ordinal_of
 from windlass_postgres.observing import Instance, Observed
 from windlass_postgres.settings import patroni_config
@@ -29,8 +29,9 @@ class Plan:
 def plan(observed: Observed, hopeless: Collection[str] = ()) -> Plan:
     """Return the next step. `hopeless` names the standbys that have been stalled for too long."""
     spec = observed.database["spec"]
-    ordinals = _ordinals(observed)
-    config = patroni_config(spec, is_synchronous=_is_synchronous(observed, ordinals))
+    ordinals = _ordinals(observed, hopeless)
+    accepted = spec | {"parameters": _parameters(observed)}
+    config = patroni_config(accepted, is_synchronous=_is_synchronous(observed, ordinals))
     if ordinals != observed.ordinals or config != observed.config:
         return Plan(ordinals, config)
     rebuild = _to_rebuild(observed, hopeless)
@@ -44,19 +45,34 @@ def plan(observed: Observed, hopeless: Collection[str] = ()) -> Plan:
     )
 
 
-def _ordinals(observed: Observed) -> range:
+def _parameters(observed: Observed) -> Obj:
+    """Keep the present settings until PostgreSQL has accepted the new ones. Without data, there is nothing to stop."""
+    spec = observed.database["spec"]
+    is_checked = observed.status.get("checkedParameters") == parameters_digest(spec)
+    if not observed.has_data or (is_checked and not observed.status.get("parameterError")):
+        return spec.get("parameters") or {}
+    return dict(observed.config.get("postgresql", {}).get("parameters", {}))
+
+
+def _ordinals(observed: Observed, hopeless: Collection[str]) -> range:
     """Add all missing instances at once, or remove the last one if the others have its commits."""
     present = observed.ordinals
     wanted = observed.database["spec"]["instances"]
     if wanted >= len(present):
         return range(present.start, present.start + wanted)
-    if observed.primary is None:
+    if observed.primary is None or _may_fail_over(observed, hopeless):
         return present
     # A primary must not hand over to an instance that was just removed, and still runs.
     removed = observed.pods.get(observed.names.pod(present.stop))
     can_hand_over = observed.is_complete and not (removed and is_ready(removed))
     is_safe = can_hand_over or observed.instances[-1] is not observed.primary
     return present[:-1] if is_safe else present
+
+
+def _may_fail_over(observed: Observed, hopeless: Collection[str]) -> bool:
+    """Return whether the standbys run, but have lost the primary. If its machine has failed, it still looks ready."""
+    running = [one for one in observed.instances if one is not observed.primary and one.is_up]
+    return not observed.standbys and any(one.name not in hopeless for one in running)
 
 
 def _is_synchronous(observed: Observed, ordinals: range) -> bool:

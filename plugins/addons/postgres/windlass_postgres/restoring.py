@@ -62,6 +62,9 @@ def _restart_alone(restore: Restore, database: Obj) -> None:
     if spec.get("backup"):
         spec["backup"]["readOnly"] = True
     _warn(restore, title, spec, uses_archive=uses_archive)
+    if status.get("parameterError"):
+        spec.pop("parameters", None)
+        restore.warnings.append(f"database {title} starts without `spec.parameters`: {status['parameterError']}")
     spec["instances"] = 1
     spec.pop("nodeSelector", None)
     # The pod may start before the operator has run.

@@ -111,6 +111,8 @@ class PostgresStatus(ObjectSchema):
     synchronous = Bool("Whether a commit waits until it is on two machines.")
     updating = Bool("Whether instances still have to be added, removed or restarted for the spec.")
     instances = ListOf("The copies.", InstanceStatus)
+    checked_parameters = Str("A digest of the `parameters` that PostgreSQL has last checked.")
+    parameter_error = Str("Why PostgreSQL has rejected them. The former ones then stay in effect.")
     archive = Nested("The state of the archive.", ArchiveStatus)
     conditions = ListOf("`Ready` is true while commits succeed.", Condition)
 

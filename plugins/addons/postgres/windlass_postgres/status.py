@@ -5,6 +5,7 @@ from datetime import datetime, timedelta
 from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import is_being_deleted, set_condition
+from windlass_postgres.manifests import parameters_digest
 from windlass_postgres.names import ARCHIVE_REPORT
 from windlass_postgres.observing import Instance, Observed, json_annotation
 from windlass_postgres.planning import outdated
@@ -17,19 +18,20 @@ MAX_STALL = timedelta(minutes=5)
 def status_of(observed: Observed, now: datetime) -> Obj:
     """Return the status as a merge patch."""
     database = observed.database
-    before = database.get("status") or {}
+    before = observed.status
     primary = observed.primary
     stalled = {entry["name"]: entry.get("stalledSince") for entry in before.get("instances") or ()}
     moment = rfc3339(now)
     reason, message = _readiness(observed)
     ready = {"type": "Ready", "status": str(reason == "Ready"), "reason": reason, "message": message}
     is_resizing = len(observed.instances) != database["spec"]["instances"]
+    is_unchecked = before.get("checkedParameters") != parameters_digest(database["spec"])
     return {
         "observedGeneration": database["metadata"]["generation"],
         "primary": primary.name if primary else None,
         "readyInstances": 1 + len(observed.standbys) if primary else None,
         "synchronous": observed.is_synchronous or None,
-        "updating": is_resizing or bool(outdated(observed)) or None,
+        "updating": is_resizing or is_unchecked or bool(outdated(observed)) or None,
         "instances": [_entry(observed, one, stalled.get(one.name) or moment) for one in observed.instances] or None,
         "archive": _archive(observed),
         "conditions": set_condition(before.get("conditions"), ready, moment),
@@ -46,7 +48,7 @@ def _readiness(observed: Observed) -> tuple[str, str]:
     if observed.primary is None:
         return "NoPrimary", "No instance is the primary."
     if observed.is_synchronous and not observed.standbys:
-        return "WritesWait", "Commits wait, because no standby can store them on a second machine."
+        return "WritesWait", "Commits wait, because no standby follows the primary."
     return "Ready", "The database accepts commits."
 
 
@@ -68,6 +70,8 @@ def _entry(observed: Observed, instance: Instance, stalled_since: str) -> Obj:
 def _state(observed: Observed, instance: Instance) -> str:
     if observed.works(instance):
         return "Primary" if instance is observed.primary else "Standby"
+    if observed.primary is None and instance.is_up and instance.is_streaming:
+        return "Standby"  # during a switchover
     pod = instance.pod
     if pod is None or is_being_deleted(pod) or not instance.report or instance.is_streaming:
         return "Down"
@@ -81,10 +85,12 @@ def _archive(observed: Observed) -> Obj | None:
     backup = observed.database["spec"].get("backup")
     if not backup or backup.get("readOnly"):
         return None
-    before = (observed.database.get("status") or {}).get("archive")
-    report = json_annotation(observed.primary.pod, ARCHIVE_REPORT) if observed.primary else {}
-    if not report:
+    before = observed.status.get("archive")
+    if observed.primary is None:
         return before
+    report = json_annotation(observed.primary.pod, ARCHIVE_REPORT)
+    if not (report or before):
+        return None
     return {
         "error": report.get("error") or None,
         "waitingBytes": report.get("waitingBytes") or None,

@@ -7,7 +7,7 @@ import os
 import pytest
 
 from tests.support.command_line import install_commands, run_windlass
-from tests.support.postgres import NAMES, database
+from tests.support.postgres import BACKUP, NAMES, database
 from windlass import WindlassError
 from windlass.client.manifests import apply_manifests
 from windlass_postgres import images, plugin, sessions
@@ -60,6 +60,32 @@ def test_data_is_deleted_only_after_a_yes_and_a_copy_of_a_claim_never(postgres, 
     assert postgres("delete shop --delete-data --yes").exit_code == 0
     assert kept() == ["data-copy"]
     assert "not found" in postgres("delete shop --delete-data --yes").stderr
+
+
+def test_a_database_that_is_created_again_keeps_its_spec_unless_its_data_was_deleted(postgres, windlass_cluster):
+    cluster = windlass_cluster
+    cluster.apply(database(instances=1, image="postgres", backup=BACKUP, restore={"source": "old"}))
+    cluster.wait_for("persistentvolumeclaims", NAMES.claim(0))
+    postgres("delete shop")
+    assert "with the data" in postgres("create shop --size 20Gi --timeout 0.1").stdout
+    assert (
+        cluster.get("postgreses", "shop")["spec"]
+        == database(instances=1, image="postgres", backup=BACKUP, size="20Gi")["spec"]
+    )
+
+    cluster.patch("persistentvolumeclaims", NAMES.claim(0), {"metadata": {"finalizers": ["example.com/slow"]}})
+    postgres("delete shop --delete-data --yes")
+    assert "postgres/shop created\n" in postgres("create shop --image other --timeout 0.1").stdout
+    assert cluster.get("postgreses", "shop")["spec"] == database(image="other")["spec"]
+
+
+def test_set_changes_only_what_it_names(postgres, windlass_cluster):
+    windlass_cluster.apply(database(image="postgres", parameters={"jit": "off", "work_mem": "1MB"}))
+    assert "write jit=VALUE" in postgres("set shop jit").stderr
+    assert "name a setting" in postgres("set shop").stderr
+    postgres("set shop work_mem= TimeZone=UTC --instances 2 --timeout 0.1")
+    expected = database(image="postgres", instances=2, parameters={"jit": "off", "timezone": "UTC"})
+    assert windlass_cluster.get("postgreses", "shop")["spec"] == expected["spec"]
 
 
 def test_a_restore_that_cannot_work_creates_nothing(postgres, windlass_cluster):

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.support.postgres import NAMES, PRIMARY, STALLED, STANDBY, database, observed
+from windlass_postgres.manifests import parameters_digest
 from windlass_postgres.observing import Observed
 from windlass_postgres.planning import Plan, plan
 
@@ -49,17 +50,43 @@ def test_a_growing_database_commits_alone_until_it_has_a_standby(reports, expect
     ("reports", "expected"),
     [
         ([PRIMARY, STANDBY, STANDBY], 2),
-        ([PRIMARY, STALLED, STALLED], 2),
+        ([PRIMARY, STANDBY, STALLED], 2),
         ([STANDBY, STANDBY, PRIMARY], 2),
         ([STALLED, STANDBY, PRIMARY], 3),
         ([STANDBY, STANDBY, STANDBY], 3),
         ([STALLED, PRIMARY], 2),
-        ([PRIMARY, STALLED], 1),
+        ([PRIMARY, STANDBY], 1),
     ],
 )
 def test_an_instance_is_removed_only_if_the_others_have_its_commits(reports, expected):
     step = plan(observed(*reports, instances=1))
     assert (step.ordinals, is_strict(step)) == (range(expected), True)
+
+
+@pytest.mark.parametrize(
+    ("down", "hopeless", "expected"), [([], [], 3), ([2], [], 3), ([1, 2], [], 2), ([], [1], 3), ([], [1, 2], 2)]
+)
+def test_no_standby_is_removed_while_the_primary_may_have_failed(down, hopeless, expected):
+    state = observed(PRIMARY, STALLED, STALLED, down=down, instances=1)
+    assert plan(state, list(map(NAMES.pod, hopeless))).ordinals == range(expected)
+
+
+@pytest.mark.parametrize(
+    ("has_data", "checked", "error", "expected"),
+    [(True, "2MB", None, "2MB"), (True, "2MB", "invalid", "1MB"), (True, "1MB", None, "1MB"), (False, "", None, "2MB")],
+)
+def test_patroni_gets_only_checked_settings(has_data, checked, error, expected):
+    state = observed(PRIMARY, STANDBY, STANDBY, parameters={"work_mem": "1MB"})
+    state.records[f"{NAMES.scope}-config"]["metadata"]["annotations"]["initialize"] = "1" * has_data
+    status = {"checkedParameters": parameters_digest({"parameters": {"work_mem": checked}}), "parameterError": error}
+    state = replace(state, database=database(parameters={"work_mem": "2MB"}) | {"status": status})
+    assert plan(state).config["postgresql"]["parameters"]["work_mem"] == expected
+
+
+def test_no_instance_restarts_while_the_configuration_changes():
+    state = observed(PRIMARY, STANDBY, STANDBY, before={}, image="new")
+    assert plan(state).restart
+    assert not plan(replace(state, database=database(image="new", parameters={"work_mem": "1MB"}))).restart
 
 
 @pytest.mark.parametrize(("report", "expected"), [(STANDBY, True), (PRIMARY, False)])

@@ -9,6 +9,7 @@ import pytest
 from tests.support.postgres import BACKUP, NAMES, PRIMARY, STALLED, STANDBY, observed
 from windlass.objects import apply_merge_patch
 from windlass_postgres.checks import examine
+from windlass_postgres.manifests import parameters_digest
 from windlass_postgres.metrics import add_gauges
 from windlass_postgres.names import ARCHIVE_REPORT
 from windlass_postgres.status import hopeless_standbys, status_of
@@ -72,3 +73,33 @@ def test_a_stall_counts_from_its_start():
         later = NOW + timedelta(minutes=minutes)
         found.append(hopeless_standbys(status_of(state, later), later))
     assert found == [[], [NAMES.pod(2)]]
+
+
+def test_standbys_that_have_lost_the_primary_are_not_given_up():
+    fixes = []
+    for state in (observed(PRIMARY, STALLED, STALLED), observed(PRIMARY, STANDBY, STANDBY, down=[1, 2])):
+        (problem,) = examine(reported(state), CLUSTER)
+        fixes.append("`spec.instances` to 1" in problem.fix)
+    assert fixes == [False, True]
+
+
+def test_a_switchover_shows_standbys_and_advises_no_restart():
+    pending = STANDBY | {"pending_restart": True}
+    state = observed(pending, pending, pending)
+    state.database["status"] = {"checkedParameters": parameters_digest({})}
+    database = reported(state)
+    assert {entry["state"] for entry in database["status"]["instances"]} == {"Standby"}
+    assert [problem.reason for problem in examine(database, CLUSTER)] == ["NoPrimary"]
+
+
+def test_a_rejected_setting_is_an_error():
+    state = observed(PRIMARY, STANDBY, STANDBY)
+    state.database["status"] = {"parameterError": "invalid value"}
+    (problem,) = examine(reported(state), CLUSTER)
+    assert (problem.reason, problem.severity, problem.evidence) == ("InvalidParameter", "error", ["invalid value"])
+
+
+def test_a_new_primary_does_not_inherit_the_error_of_a_former_archive():
+    state = observed(PRIMARY, STANDBY, STANDBY, backup=BACKUP)
+    state.database["status"] = {"archive": {"error": "[028]", "lastBackupTime": "2027-01-08T00:00:00Z"}}
+    assert reported(state)["status"]["archive"] == {"lastBackupTime": "2027-01-08T00:00:00Z"}

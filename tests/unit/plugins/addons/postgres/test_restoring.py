@@ -69,3 +69,14 @@ def test_a_copy_reads_the_archive_and_cannot_write_to_it(is_drill):
     assert "archive-push" not in json.dumps(pod)
     assert "initContainers" not in pod
     assert [mount["readOnly"] for mount in container["volumeMounts"] if mount["name"] == "archive"] == [True]
+    assert bool(restore.warnings) is not is_drill  # a drill's copy is not meant to grow or to archive
+
+
+def test_rejected_settings_do_not_keep_a_restored_database_from_starting():
+    restore = restore_of(objects(), None)
+    (restored,) = restore.objects.of(DATABASES)
+    restored["spec"]["parameters"] = {"timezone": "Berlinn"}
+    restored["status"]["parameterError"] = "invalid value"
+    restoring.forget_machines(restore)
+    assert "parameters" not in restored["spec"]
+    assert "starts without `spec.parameters`: invalid value" in restore.warnings[-1]

@@ -34,7 +34,8 @@ READ_ONLY = {"PGOPTIONS": "-c default_transaction_read_only=on"}
 """After a script's ROLLBACK or `\\connect`, it can change nothing."""
 ADVICE = (
     "If the error is about a role, a privilege or a database, create the dump with `pg_dump --format=custom`, or "
-    "remove those statements. If it is about an extension, add that first with `windlass postgres psql --superuser`."
+    "remove those statements, or pass `--superuser`. If it is about an extension, add that first with "
+    "`windlass postgres psql --superuser`."
 )
 
 

@@ -118,6 +118,7 @@ test-sequences: setup-long
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_storage_servers.py tests/simulation/test_file_sequences.py $(ARGS)
 
 test-postgres: setup-long
+	@.ci/setup sequences
 	$(BIN)/pytest --tb=short --verbosity=1 tests/simulation/test_postgres*.py tests/simulation/test_replication_on_docker.py $(ARGS)
 
 test-replicated-files: setup-long

@@ -26,7 +26,7 @@ def write(plural, group="", subresource="", operation="CREATE"):
 
 def test_a_plugin_is_called_for_its_declared_resources_or_for_all():
     pods = SimpleNamespace(name="pods", admits=("pods",), validates=("pods/binding", "deployments.apps"))
-    anything = SimpleNamespace(name="anything")
+    anything = SimpleNamespace(name="anything", admit=print, validate=print)
     chain = AdmissionChain([pods, anything])
     assert chain.admitting(write("pods")) == (pods, anything)
     assert chain.admitting(write("pods", subresource="binding")) == (anything,)

@@ -40,7 +40,7 @@ BOUNDED_ELSEWHERE = {
     "windlass_postgres/pod/archive.py run": "a backup may take hours, and one that hangs is reported as late",
     "windlass_postgres/pod/instance.py check_version": "the pod's liveness probe ends it",
     "windlass_postgres/pod/instance.py set_up": "the pod's liveness probe ends it",
-    "windlass_postgres/pod/load_dump.py main": "an import may take hours, and its user waits for it",
+    "windlass_postgres/pod/load_dump.py load": "an import may take hours, and its user waits for it",
 }
 
 

@@ -441,13 +441,13 @@ def main():
         chart = Chart(*(path.resolve() for path in paths))
         try:
             helm = carry_out(chart, Side.with_helm, options.helm)
-            windlass = carry_out(chart, Side.with_windlass, options.helm)
+            ours = carry_out(chart, Side.with_windlass, options.helm)
         except (RuntimeError, subprocess.TimeoutExpired) as error:
             print(f"| {chart.folder.name} | failed | | | | | | |", flush=True)
             failures.append(f"{chart.folder.name}: {error}")
             continue
         for step in STEPS:
-            differences = compare(helm[step], windlass[step], step)
+            differences = compare(helm[step], ours[step], step)
             print(row(chart, step, helm[step], differences), flush=True)
             place = f"{chart.folder.name}, {step}"
             documented += (f"{place}: documented: {difference}" for difference in sorted(differences.documented))

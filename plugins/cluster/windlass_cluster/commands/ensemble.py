@@ -141,7 +141,9 @@ def _check_unsent_writes(cluster: Cluster, data_dir: DataDir, node: str) -> list
     ]
     nodes = _list_objects(cluster, data_dir, "nodes", node) if lines else []
     if any(found["metadata"]["name"] == node and is_ready(found) for found in nodes):
-        raise WindlassError("\n".join([f"{node} was not removed, because only it has these files:", *lines]))
+        heading = f"{node} was not removed, because only it has these files:"
+        advice = "If the machine is lost, wait until its Node is NotReady, and repeat this command."
+        raise WindlassError("\n".join([heading, *lines, advice]))
     return lines
 
 

@@ -21,5 +21,5 @@ def check(monkeypatch, name, ready):
 def test_only_a_lost_node_is_removed_with_unsent_files(monkeypatch):
     assert check(monkeypatch, "n1", "True") == []
     assert check(monkeypatch, "n2", "Unknown") == ["  claim default/out: 1 file"]
-    with pytest.raises(WindlassError, match="claim default/out: 1 file"):
+    with pytest.raises(WindlassError, match=r"claim default/out: 1 file\n.*until its Node is NotReady"):
         check(monkeypatch, "n2", "True")

@@ -20,7 +20,7 @@ from windlass import lazy_names
 
 if TYPE_CHECKING:
     from windlass.client.asgi import InProcessTransport
-    from windlass.client.channels import Channels, can_open_channels, open_channels, receive_output
+    from windlass.client.channels import Channels, can_open_channels, exec_in_pod, open_channels, receive_output
     from windlass.client.client import Client, Fence, WatchEvent, list_pages
     from windlass.client.discovery import DiscoveredResource, ServedResources, discover
     from windlass.client.failover import Failover
@@ -55,6 +55,7 @@ __all__ = [
     "can_open_channels",
     "discover",
     "error_of",
+    "exec_in_pod",
     "list_pages",
     "load_kubeconfig",
     "open_channels",
@@ -66,7 +67,7 @@ __all__ = [
 ]
 _MODULES = {
     "asgi": "InProcessTransport",
-    "channels": "Channels can_open_channels open_channels receive_output",
+    "channels": "Channels can_open_channels exec_in_pod open_channels receive_output",
     "client": "Client Fence WatchEvent list_pages",
     "discovery": "DiscoveredResource ServedResources discover",
     "failover": "Failover",

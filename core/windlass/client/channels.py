@@ -109,6 +109,24 @@ async def receive_output(
     return {}
 
 
+async def exec_in_pod(client: Client, pod: Obj, container: str, command: Sequence[str]) -> tuple[Obj, str]:
+    """Run a command. Return its Status as `receive_output` does, and the last 1,000 bytes of its standard error.
+
+    Raises ApiError if it cannot be started.
+    """
+    path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/exec"
+    params = [("container", container), ("stderr", "true"), *(("command", word) for word in command)]
+    errors = bytearray()
+
+    def keep_last(data: bytes) -> None:
+        errors.extend(data)
+        del errors[:-1000]
+
+    async with open_channels(client, path, params) as channels:
+        status = await receive_output(channels, stdout=lambda _data: None, stderr=keep_last)
+    return status, errors.decode(errors="replace").strip()
+
+
 async def check_channels(client: Client, path: str, params: Mapping[str, str]) -> None:
     """Raise the ApiError with which the API server would reject `open_channels`, without connecting to the pod."""
     try:

@@ -68,6 +68,10 @@ def _of_settings(database: Obj) -> Iterator[Problem]:
     if status.get("parameterError"):
         cause = "PostgreSQL rejects a setting, so the database keeps its former ones."
         yield Problem("InvalidParameter", cause, "Correct `spec.parameters`.", [status["parameterError"]])
+    if status.get("checkError"):
+        cause = "No instance can check the new `spec.parameters`, so the database keeps its former ones."
+        fix = "The check runs `postgres` in a pod. Check that `windlass exec` works for the database's pods."
+        yield Problem("ParametersUnchecked", cause, fix, [status["checkError"]], grace_seconds=None)
     waiting = [entry["name"] for entry in status.get("instances") or () if entry.get("needsRestart")]
     if waiting and status.get("primary") and not status.get("updating"):
         scope = Names.of(database).scope

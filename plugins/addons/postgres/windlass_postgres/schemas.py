@@ -113,6 +113,7 @@ class PostgresStatus(ObjectSchema):
     instances = ListOf("The copies.", InstanceStatus)
     checked_parameters = Str("A digest of the `parameters` that PostgreSQL has last checked.")
     parameter_error = Str("Why PostgreSQL has rejected them. The former ones then stay in effect.")
+    check_error = Str("Why no instance could check new `parameters`. The former ones stay in effect until one can.")
     archive = Nested("The state of the archive.", ArchiveStatus)
     conditions = ListOf("`Ready` is true while commits succeed.", Condition)
 

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from windlass import ApiError, Obj
 from windlass.aio import every, within
 from windlass.apis.resources import VOLUMESNAPSHOTS
-from windlass.client import HttpTransport, open_channels, receive_output
+from windlass.client import HttpTransport, exec_in_pod
 from windlass.logs import get_logger
 from windlass_backups.controllers import temporaries
 from windlass_backups.controllers.cluster import Cluster, status_of
 from windlass_backups.controllers.obstacles import FailedError
 from windlass_backups.names import temporary_name
-from windlass_backups.pod_commands import MAX_OUTPUT_BYTES, TIMEOUT_SECONDS, PodCommands, commands_of, hidden_output
+from windlass_backups.pod_commands import TIMEOUT_SECONDS, PodCommands, commands_of, hidden_output
 
 CUT_SECONDS = 60.0
 """How long an application waits for the snapshot between its two commands."""
@@ -88,20 +88,11 @@ async def execute(cluster: Cluster, pod: Obj, container: str, command: Sequence[
     """Run a command in a container, and return why it failed, or ''. Raises ApiError."""
     if not isinstance(cluster.client.transport, HttpTransport):
         return "this manager cannot open a WebSocket"
-    path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/exec"
-    parameters = [("container", container), ("stderr", "true"), *(("command", word) for word in command)]
-    errors = bytearray()
-
-    def keep_last_errors(data: bytes) -> None:
-        errors.extend(data)
-        del errors[:-MAX_OUTPUT_BYTES]
-
-    async with open_channels(cluster.client, path, parameters) as channels:
-        result = await receive_output(channels, stdout=lambda _data: None, stderr=keep_last_errors)
+    result, errors = await exec_in_pod(cluster.client, pod, container, command)
     if not result:
         return "the connection closed before the command had finished"
     if result.get("status") == "Success":
         return ""
     name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
-    log.warning("backup_command_failed", pod=name, output=repr(errors.decode(errors="replace").strip()))
+    log.warning("backup_command_failed", pod=name, output=repr(errors))
     return f"{result.get('message')}. {hidden_output('the manager')}"

@@ -289,7 +289,7 @@ async def test_output_of_a_command_stays_out_of_the_status(caches, monkeypatch, 
 
     monkeypatch.setattr(snapshots, "HttpTransport", SimpleNamespace)
     caches.client.transport = SimpleNamespace()
-    monkeypatch.setattr(snapshots, "open_channels", lambda *_: aclosing(messages()))
+    monkeypatch.setattr("windlass.client.channels.open_channels", lambda *_: aclosing(messages()))
     found = await snapshots.execute(caches.cluster, with_commands(caches), "app", ["freeze"])
     assert (found[: len(problem) or None], "password" in found) == (problem, False)
 

@@ -99,6 +99,13 @@ def test_a_rejected_setting_is_an_error():
     assert (problem.reason, problem.severity, problem.evidence) == ("InvalidParameter", "error", ["invalid value"])
 
 
+def test_a_check_of_the_settings_that_cannot_run_is_reported():
+    state = observed(PRIMARY, STANDBY, STANDBY)
+    state.database["status"] = {"checkError": "no agent"}
+    (problem,) = examine(reported(state), CLUSTER)
+    assert (problem.reason, problem.evidence) == ("ParametersUnchecked", ["no agent"])
+
+
 def test_a_new_primary_does_not_inherit_the_error_of_a_former_archive():
     state = observed(PRIMARY, STANDBY, STANDBY, backup=BACKUP)
     state.database["status"] = {"archive": {"error": "[028]", "lastBackupTime": "2027-01-08T00:00:00Z"}}

@@ -56,8 +56,9 @@ def is_core_alone() -> bool:
 def needs_full_install(subject: str) -> str:
     """Return the error for something that core alone cannot do."""
     return (
-        f"{subject} needs the whole of Windlass, but only its core is installed. Run `{sys.executable} -m pip install "
-        "SOURCE` (or `uv pip install`) with the root of the repository, or its git URL without `#subdirectory=core`"
+        f"{subject} needs a full installation of Windlass, but only its core is installed. "
+        f"Run `{sys.executable} -m pip install SOURCE` (or `uv pip install`) with the root of the repository, "
+        "or its git URL without `#subdirectory=core`"
     )
 
 

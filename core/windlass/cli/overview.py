@@ -17,7 +17,7 @@ KUBECTL_COMMANDS = """
     create debug delete describe diff drain edit events exec explain expose get kustomize label logs options patch
     plugin port-forward proxy replace rollout run scale set taint top uncordon version wait
 """
-CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
+CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need a full installation."
 SYNONYMS = {
     "deploy": "apply",
     "inspect": "describe",

@@ -32,7 +32,7 @@ def compare_policies(  # noqa: PLR0913 - the command's options, each by keyword
     """
     found = installed_entry_points("windlass.testing")  # core may not import an add-on
     if "compare-policies" not in found.names:
-        raise PluginError("compare_policies needs the replay add-on; install the whole of Windlass, not only core/")
+        raise PluginError("compare_policies needs the replay add-on, which comes with a full installation of Windlass")
     entry_points = chosen_plugins(plugins)
     required = tuple(entry.name for entry in entry_points[len(chosen_plugins(())) :])
     manager = PluginManager(PluginsConfig(required=required, config=config or {}), probes_imports=False)

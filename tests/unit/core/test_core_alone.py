@@ -48,5 +48,5 @@ def test_the_schedulers_types_import_without_numpy():
 
 def test_a_test_cluster_with_nodes_reports_that_it_needs_the_whole(windlass_cluster_factory, monkeypatch):
     monkeypatch.setattr(parts, "_own_entry_points", metadata.EntryPoints)
-    with pytest.raises(ConfigError, match=r"pass nodes=0.* needs the whole of Windlass"):
+    with pytest.raises(ConfigError, match=r"pass nodes=0.* needs a full installation of Windlass"):
         windlass_cluster_factory()

@@ -77,7 +77,7 @@ def load_built_in_part(name: str, user: str) -> Any:
     """
     for entry_point in _own_entry_points().select(group=PARTS_GROUP, name=name):
         return entry_point.load()
-    raise ConfigError(f"{user} needs the whole of Windlass, but only its core is installed")
+    raise ConfigError(f"{user} needs a full installation of Windlass, but only its core is installed")
 
 
 def _agent_builder() -> Any:

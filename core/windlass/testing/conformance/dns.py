@@ -15,7 +15,7 @@ import pytest
 try:
     from dnslib import RCODE, DNSRecord
 except ModuleNotFoundError as error:
-    error.add_note("The conformance suite for DNS drivers needs the whole of Windlass, not only its core.")
+    error.add_note("The conformance suite for DNS drivers needs a full installation of Windlass, not only its core.")
     raise
 
 from windlass.apimachinery.types import Obj

@@ -125,7 +125,7 @@ def check_installation(core):
 @pytest.mark.kubectl
 def test_the_guide_runs_scripts_on_two_workers_with_the_core_alone(core, reader):
     check_installation(core)
-    assert "needs the whole of Windlass" in reader.run("windlass hello || true")
+    assert "needs a full installation of Windlass" in reader.run("windlass hello || true")
     reader.follow_example("extend/framework.md")
     wait_until(lambda: len(reader.get("workers")) == 2)
 

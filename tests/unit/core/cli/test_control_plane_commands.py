@@ -78,14 +78,14 @@ def test_the_whole_replaces_the_fallbacks():
 
 
 @pytest.mark.usefixtures("alone", "data_dir")
-def test_core_says_what_needs_the_whole(tmp_path):
+def test_core_reports_what_needs_a_full_installation(tmp_path):
     assert cli.get_command(click.Context(cli), "up") is control_plane.up
     assert "+core" in run("version")
     assert "hello" not in run("--help")
     unknown = run_windlass(["join"]).output
     assert "No such command 'join'" in unknown
     assert f"{sys.executable} -m pip install" in unknown
-    assert "needs the whole" in run("plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
+    assert "needs a full installation" in run("plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
     for arguments in (["up", "--store", "zookeeper"], ["plugins", "install", "--cluster", "mine"]):
         with pytest.raises(WindlassError, match="needs the whole"):
             run(*arguments)
@@ -182,7 +182,7 @@ def test_a_cluster_that_core_cannot_stop_is_left_alone(data_dir, command, store,
     else:
         LocalCluster(store, runtime, 6443, "one", "127.0.0.1", "").save(data_dir)
     before = sorted(data_dir.root.rglob("*"))
-    with pytest.raises(ConfigError, match="needs the whole of Windlass"):
+    with pytest.raises(ConfigError, match="needs a full installation of Windlass"):
         run(*command)
     assert sorted(data_dir.root.rglob("*")) == before
 

@@ -106,7 +106,7 @@ def test_on_the_core_alone_a_missing_kind_points_to_the_whole(windlass, monkeypa
     write(config_map("a").replace("ConfigMap", "Unknowable"))
     assert "needs the whole" not in windlass(line).err
     monkeypatch.setattr("windlass.version.find_spec", lambda _name: None)
-    assert "needs the whole of Windlass" in windlass(line).err
+    assert "needs a full installation of Windlass" in windlass(line).err
 
 
 def test_files_without_objects_are_an_error(windlass):

@@ -87,7 +87,7 @@ def test_core_reports_what_needs_a_full_installation(tmp_path):
     assert f"{sys.executable} -m pip install" in unknown
     assert "needs a full installation" in run("plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
     for arguments in (["up", "--store", "zookeeper"], ["plugins", "install", "--cluster", "mine"]):
-        with pytest.raises(WindlassError, match="needs the whole"):
+        with pytest.raises(WindlassError, match="needs a full installation"):
             run(*arguments)
 
 

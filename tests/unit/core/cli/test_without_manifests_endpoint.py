@@ -104,7 +104,7 @@ def test_options_that_need_the_endpoint_are_rejected(windlass, line):
 @pytest.mark.parametrize("line", ["apply -f app.yaml", "get unknowables"])
 def test_on_the_core_alone_a_missing_kind_points_to_the_whole(windlass, monkeypatch, line):
     write(config_map("a").replace("ConfigMap", "Unknowable"))
-    assert "needs the whole" not in windlass(line).err
+    assert "needs a full installation" not in windlass(line).err
     monkeypatch.setattr("windlass.version.find_spec", lambda _name: None)
     assert "needs a full installation of Windlass" in windlass(line).err
 

@@ -1,4 +1,4 @@
-"""Two machines with the network driver `cni`, set up as docs/operate/multi_node.md describes. Both drop forwarded packets by default."""
+"""Two machines with the network driver `cni`, set up as docs/reference/cni.md describes. Both drop forwarded packets by default."""
 
 import json
 import os
@@ -73,7 +73,7 @@ def test_services_and_dns_work_across_a_joined_node(machines, tmp_path):
 
     with ExitStack() as stack:
         stack.callback(cluster.down, "--purge", "--grace", "0")
-        reader.follow_example("operate/multi_node.md#cni-plugins")
+        reader.follow_example("reference/cni.md")
         join = cluster.windlass("token", "create", "--data-dir", str(cluster.data_dir)).stdout.split()[1:]
         assert "pods0" not in json.dumps(cluster.get("configmap", "cluster-info", "-n", "kube-public"))
         stack.callback(there, "down", "--purge", "--yes", "--grace", "0")

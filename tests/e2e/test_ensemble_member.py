@@ -36,7 +36,7 @@ def managed(tmp_path_factory):
     replacements = {"machine1": "node1", "runtime process": "runtime hollow"}
     shell = OperatorsShell(cluster.environment, cluster.data_dir.parent, replacements, machines=[machine])
     try:
-        shell.follow_example("operate/high_availability.md#zookeeper")
+        shell.follow_example("reference/zookeeper.md")
         yield cluster
     finally:
         cluster.down("--purge")

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from tests.support import repository
+from tests.support import manual
 from windlass_api.webhooks import dispatcher
 from windlass_api.webhooks.review import Response
 
@@ -223,7 +223,7 @@ async def test_an_invalid_policy_is_rejected(api, declared, field):
 
 
 async def test_the_example_in_the_manual(api):
-    section = (repository.ROOT / "docs/operate/security.md").read_text().partition("## Set defaults with a policy")[2]
+    section = manual.sections("reference/security.md")["Set defaults with a policy"]
     declared, binding = yaml.safe_load_all(section.split("```")[1].removeprefix("yaml"))
     await bind(api, declared, **binding["spec"])
     pod = await api.ok("POST", "/api/v1/namespaces/default/pods", {"metadata": {"name": "a"}, **TEMPLATE["template"]})

@@ -32,6 +32,6 @@ def first_cells(text):
 
 def test_each_series_is_exported_or_listed():
     exported = first_cells("\n".join(metrics.render()))
-    manual = (ROOT / "docs/operate/monitoring.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/reference/monitoring.md").read_text(encoding="utf-8")
     listed = first_cells(manual.partition("### kube-prometheus-stack")[2].partition("\n## ")[0])
     assert set(READ.split()) - exported - listed == set()

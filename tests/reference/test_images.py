@@ -25,7 +25,7 @@ KNOWN = {
     "implied-directories": (["/t directory 755 0:0 0:0 time=now"], "can keep its earlier time"),
     "user-with-group": (["uid=1000 gid=0 groups=0"], "ignores the group in `USER`"),
 }
-"""The lines that only containerd gives for an image, and the words for that in docs/manifests/images.md."""
+"""The lines that only containerd gives for an image, and the words for that in docs/reference/images.md."""
 REJECTED_BY_BOTH = {"truncated", "name-too-long", "hard-link-to-nothing", "user-is-a-number", "entrypoint-is-a-string"}
 SCRIPT = r"""
 id; pwd; busybox env | busybox sort; busybox stat -c '%n %a %u' /
@@ -103,4 +103,4 @@ async def test_odd_images_match_containerd(tmp_path):
 
 @pytest.mark.parametrize("words", [words for _, words in KNOWN.values()])
 def test_differences_are_documented(words):
-    assert words in " ".join((Path(__file__).parents[2] / "docs/manifests/images.md").read_text().split())
+    assert words in " ".join((Path(__file__).parents[2] / "docs/reference/images.md").read_text().split())

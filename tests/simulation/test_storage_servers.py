@@ -1,4 +1,4 @@
-"""The trial of `windlass storage add` against real servers. docs/manifests/storage.md has the table."""
+"""The trial of `windlass storage add` against real servers. docs/reference/storage.md has the table."""
 
 import os
 import subprocess

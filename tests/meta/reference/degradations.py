@@ -1,4 +1,4 @@
-"""The table of docs/manifests/networks.md. Its reasons are those that the source reports."""
+"""The table of docs/reference/networking.md. Its reasons are those that the source reports."""
 
 import ast
 
@@ -10,7 +10,7 @@ MEANINGS = {
     "AddressConflict": "In an encrypted network, a control plane has the same address as this machine or its gateway. "
     "This node's pods cannot reach the API.",
     "DnsNotServed": "Another DNS server has port 53 on the bridge's address, or the DNS driver fails.",
-    "EgressNotLimited": "The node cannot block the egress of a [drill](../reference/backups.md#egress-in-a-drill), so it starts no pod.",
+    "EgressNotLimited": "The node cannot block the egress of a [drill](backups.md#egress-in-a-drill), so it starts no pod.",
     "HostFirewall": "A firewall may drop the cluster's traffic, and Windlass cannot change it.",
     "InvalidTrustedSource": "An entry of [`windlass.dev/trusted-sources`](#routing-to-pods) is neither an address nor a range.",
     "NftablesUnavailable": "`nft` is missing, or the kernel rejects the rules. The message names what is missing, and "

@@ -1,4 +1,4 @@
-"""The tables of docs/manifests/ingress.md. The names, values and defaults are recorded while the controller reads an Ingress."""
+"""The tables of docs/reference/ingress.md. The names, values and defaults are recorded while the controller reads an Ingress."""
 
 from unittest import mock
 

@@ -16,9 +16,9 @@ PAGES = {
     "reference/cli.md": commands.render,
     "reference/compose_keys.md": compose_keys.render,
     "reference/configuration.md": settings.render,
-    "manifests/ingress.md": ingress_annotations.render,
+    "reference/ingress.md": ingress_annotations.render,
     "reference/metrics.md": metrics.render,
-    "manifests/networks.md": degradations.render,
+    "reference/networking.md": degradations.render,
     "reference/plugin_hooks.md": hooks.render,
     "reference/plugin_types.md": public_types.render,
 }

@@ -8,7 +8,7 @@ can be listed, disabled or replaced without being built.
 - To write a plugin, read `hookspecs.py`, then `registration.py` and `contexts.py`, and then the driver's Protocol in
   `interfaces/`. `apiserver.py`, `formats.py`, `traces.py` and `node_workers.py` have the types of particular hooks, and
   `hostfs/` has functions for drivers that change the host's files.
-- To change how plugins load, start at `loading/manager.py`. `isolation/` guards the calls into them, and `reports/`
+- To change how plugins load, start at `loading/loader.py`. `isolation/` guards the calls into them, and `reports/`
   reads what each process has published about them.
 
 Three rules hold throughout:

@@ -1,11 +1,14 @@
 """Finds, checks and registers the plugins of one process. Other packages use `manager.PluginManager`.
 
-1. `discovery.py` imports the plugins one at a time, so that a broken one is named and the others still load.
-   `dependencies.py` leaves out those that need a missing plugin.
-2. `contract.py` compares a plugin's hooks with the specs, and `registering.py` gives it to pluggy. `sections.py` and
-   `config.py` find and validate its settings.
-3. When a process needs a hook's registrations, `dispatch.py` calls the hook. `selection.py` then applies `disabled` and
-   `replaces`, and `containment.py` wraps what third parties have registered.
+Read `loader.py` first. It is the whole path of a plugin that works: it finds the entry points and the files in
+`plugins.d`, imports them, registers them with pluggy, and calls a hook. The special cases are in other modules:
+
+1. Importing: `discovery.py` applies `blocked` and `allowed`, probes imports in a child process, and checks versions
+   and signatures (`minimum_version.py`, `contract.py`). `dependencies.py` leaves out plugins that need a missing one.
+2. Registering: `registering.py` lets plugins declare hooks, and rejects wrong implementations.
+3. Calling: `dispatch.py` gives each implementation a deadline, and contains its failure.
+4. Using the results: `manager.py` applies `disabled` and `replaces` (`selection.py`), wraps what third parties have
+   registered (`containment.py`), and builds drivers with their validated settings (`sections.py`, `config.py`).
 
 Each plugin has a record (`records.py`) with its state and the reason for it, so nothing is left out silently. Problems
 have three levels:

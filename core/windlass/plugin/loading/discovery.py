@@ -1,4 +1,4 @@
-"""Find plugins and import them one at a time, so that a broken one is named and the others still load."""
+"""The special cases of importing plugins: blocked ones, clashing names, crashes, hangs and unsupported versions."""
 
 import time
 import traceback
@@ -27,28 +27,33 @@ Source = metadata.EntryPoint | PluginFile
 Found = tuple[PluginRecord, Source]
 
 
-def import_plugins(
-    sources: Iterable[Source], config: PluginsConfig, dispatcher: Dispatcher, *, probe: bool
-) -> tuple[dict[str, PluginRecord], dict[str, ModuleType]]:
-    """Return every plugin's record and the loaded modules, in load order: built-in plugins first, each group by name.
+def identify(sources: Iterable[Source], config: PluginsConfig) -> list[Found]:
+    """Return each source with a new record. Of a built-in plugin and one that overrides it, only one is returned."""
+    return _without_overridden([(_record_of(source), source) for source in sources], config)
 
-    With `probe`, third-party modules are first imported in a child process, which they may crash.
+
+def select_allowed(found: list[Found], records: dict[str, PluginRecord], config: PluginsConfig) -> list[Found]:
+    """Add the first plugin of each name to `records`, and return those that may be imported.
+
+    Both are in load order: built-in plugins first, each group by name.
     """
-    records: dict[str, PluginRecord] = {}
     wanted: list[Found] = []
-    found = [(_record_of(source), source) for source in sources]
-    found = _without_overridden(found, config)
     for record, source in sorted(found, key=lambda pair: (pair[0].distribution != OWN_DISTRIBUTION, pair[0].name)):
         if records.setdefault(record.name, record) is record and _may_load(record, config):
             wanted.append((record, source))
-    if probe:
-        _probe([record for record, _ in wanted if record.is_third_party], config.deadline_seconds)
-    modules = {}
-    for record, source in wanted:
-        if record.state is not PluginState.FAILED:
-            imported = _import(record, source, config, dispatcher)
-            if imported:
-                modules[record.name] = imported
+    return wanted
+
+
+def probe(wanted: list[Found], seconds: float) -> list[Found]:
+    """Import third-party modules in a child process, which they may crash. Return the plugins that have not failed."""
+    _probe([record for record, _ in wanted if record.is_third_party], seconds)
+    return [(record, source) for record, source in wanted if record.state is not PluginState.FAILED]
+
+
+def check_together(
+    found: list[Found], records: dict[str, PluginRecord], modules: dict[str, ModuleType], config: PluginsConfig
+) -> None:
+    """Fail the plugins that share a name or lack a dependency, and add a record for each missing required one."""
     for record, _ in found:
         first = records[record.name]
         if first is not record:
@@ -57,7 +62,6 @@ def import_plugins(
     drop_unsatisfied(records, modules)
     for name in config.required:
         records.setdefault(name, PluginRecord(name, "", "", "", reason="required, but not installed"))
-    return records, modules
 
 
 def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
@@ -110,7 +114,10 @@ def _probe(records: list[PluginRecord], seconds: float) -> None:
             record.fail(problem.splitlines()[-1], trace=problem)
 
 
-def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatcher: Dispatcher) -> ModuleType | None:
+def import_plugin(
+    record: PluginRecord, source: Source, config: PluginsConfig, dispatcher: Dispatcher
+) -> ModuleType | None:
+    """Import a plugin within its deadline, and check its versions and hooks. None means that it has failed."""
     try:
         started = time.perf_counter()
         module: ModuleType = call_with_deadline(source.load, record.deadline(config.deadline_seconds))

@@ -1,4 +1,4 @@
-"""Dispatch hooks through one `pluggy.PluginManager`, and contain the failures of their implementations.
+"""Contain the failures of the hook implementations that pluggy calls.
 
 pluggy orders implementations, runs wrappers and collects results. It has no deadlines, lets one exception end the whole
 call, and does not record which plugin returned a result. So each implementation of a Windlass hook is registered inside
@@ -13,6 +13,7 @@ import time
 import traceback
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial, wraps
 from types import ModuleType
@@ -38,6 +39,8 @@ log = get_logger(__name__)
 
 Adopt = Callable[[str, str, Sequence[Any]], Sequence[Any]]
 """Takes a plugin, a hook and the plugin's registrations; returns those that wrappers and the caller get."""
+Origins = list[tuple[Any, str]]
+"""Registrations, each with the name of the plugin that returned it."""
 
 
 class _GuardedCallError(Exception):
@@ -49,7 +52,7 @@ class _ThreadState(threading.local):
     """The start times of this thread's nested hook calls, and the origins of the registrations being collected."""
 
     started: list[float] = field(default_factory=list)
-    origins: list[tuple[Any, str]] | None = None
+    origins: Origins | None = None
 
 
 @dataclass(slots=True)
@@ -81,11 +84,10 @@ class Startup:
 
 
 class Dispatcher:
-    """Owns the pluggy manager of a process. `calls` is the trace of recent hook calls."""
+    """Guards and traces the hook calls of a pluggy manager. `calls` is the trace of recent ones."""
 
-    def __init__(self, deadline_seconds: float, adopt: Adopt) -> None:
-        self.pm = pluggy.PluginManager(hookspecs.PROJECT)
-        self.pm.add_hookspecs(hookspecs)
+    def __init__(self, pm: pluggy.PluginManager, deadline_seconds: float, adopt: Adopt) -> None:
+        self.pm = pm
         self.pm.add_hookcall_monitoring(self._before_call, self._after_call)
         self.calls: deque[HookCall] = deque(maxlen=KEPT_CALLS)
         self._deadline_seconds = deadline_seconds
@@ -93,11 +95,8 @@ class Dispatcher:
         self._state = _ThreadState()
         self.startup = Startup()
 
-    def register(self, record: PluginRecord, implementations: Sequence[Implementation]) -> None:
-        """Register a plugin. pluggy calls the plugin that was registered last first.
-
-        Raises `pluggy.PluginValidationError` if an implementation does not match a hook that a plugin declared.
-        """
+    def guarded(self, record: PluginRecord, implementations: Sequence[Implementation]) -> ModuleType:
+        """Return what pluggy registers in place of a plugin's module: its implementations, inside their guards."""
         namespace = ModuleType(record.name)
         for index, implementation in enumerate(reversed(implementations)):
             if implementation.hook not in SPECS:
@@ -105,15 +104,16 @@ class Dispatcher:
                 continue
             # pluggy reads attributes alphabetically; the number keeps the order of definition.
             setattr(namespace, f"{implementation.hook}_{index:04}", self._guard(record, implementation))
-        self.pm.register(namespace, record.name)
+        return namespace
 
-    def collect(self, hook: str) -> tuple[list[Any], list[tuple[Any, str]]]:
-        """Call a `register_*` hook. Return its registrations, and every one seen during the call with its plugin."""
-        origins: list[tuple[Any, str]] = []
+    @contextmanager
+    def tracking_origins(self) -> Generator[Origins]:
+        """Yield a list that gets every registration which this thread's hook calls see, with its plugin."""
+        origins: Origins = []
         outer = self._state.origins
         self._state.origins = origins
         try:
-            return [item for result in getattr(self.pm.hook, hook)() for item in result], origins
+            yield origins
         finally:
             self._state.origins = outer
 

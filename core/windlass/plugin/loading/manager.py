@@ -1,5 +1,7 @@
 """The plugins of one process: their states, their configuration sections and the drivers that they register.
 
+`loader.py` finds, registers and calls the plugins. This module decides what a process does with the results.
+
 A plugin that cannot be loaded (import error, hang, exit) is `failed`, and the others continue. A plugin that breaks the
 contract (unknown hook, wrong signature, duplicate driver name, unsupported version) stops the start, unless the
 configuration has `on_contract_error = "skip"`. A built-in's unreserved name is no duplicate; see `reserved.py`.
@@ -13,27 +15,25 @@ Callers name a hook by its spec, so that mypy checks the name, the arguments and
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from windlass.config import PluginsConfig
-from windlass.config.cluster_plugins import extend_path, read_entries
-from windlass.distributions import installed_entry_points
+from windlass.config.cluster_plugins import read_entries
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.building import context_for
-from windlass.plugin.files import find_files
 from windlass.plugin.introspection import REGISTERING_HOOKS, SPECS
 from windlass.plugin.isolation.guarding import PluginCalls
 from windlass.plugin.loading.containment import Containment
 from windlass.plugin.loading.contract import HOST_DRIVERS
 from windlass.plugin.loading.dependencies import requirements_of, unmet_built_ins, why_missing
-from windlass.plugin.loading.discovery import Source, import_plugins
-from windlass.plugin.loading.dispatch import Dispatcher, Startup
+from windlass.plugin.loading.discovery import Source
+from windlass.plugin.loading.dispatch import Startup
+from windlass.plugin.loading.loader import Loader
 from windlass.plugin.loading.mistakes import name_mistakes
 from windlass.plugin.loading.records import PluginRecord, PluginState, label
-from windlass.plugin.loading.registering import Registered, collect, register_modules
+from windlass.plugin.loading.registering import Registered, attribute
 from windlass.plugin.loading.reserved import override_warning
 from windlass.plugin.loading.sections import Sections
 from windlass.plugin.loading.selection import HOOKS, Selection, full_name, group_mistakes, select
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
 DriverHook = Callable[[], Sequence[DriverRegistration]]
 
-GROUP = "windlass"
+GROUP = hookspecs.PROJECT
 log = get_logger(__name__)
 
 
@@ -62,14 +62,14 @@ class PluginManager:
     def __init__(self, config: PluginsConfig | None = None, *, probes_imports: bool = True) -> None:
         """With `probes_imports`, third-party plugins are first imported in a child process, which they may crash."""
         self.config = config or PluginsConfig()
-        self.records: dict[str, PluginRecord] = {}
+        self._loader = Loader(self.config, self._adopt, probes_imports=probes_imports)
+        self.records = self._loader.records
         self.built: dict[str, str] = {}
         """The plugin of each registration that this process uses, by names such as `runtimes/docker`."""
         self.from_cluster = {name for entry in read_entries() for name in entry["entry_points"]}
-        self._probes_imports = probes_imports
-        self._dispatcher = Dispatcher(self.config.deadline_seconds, self._adopt)
+        self._dispatcher = self._loader.dispatcher
         self.calls = self._dispatcher.calls
-        self._modules: dict[str, ModuleType] = {}
+        self._modules = self._loader.modules
         self._loaded: dict[str, PluginRecord] = {}
         self._required: dict[str, Mapping[str, Sequence[Sequence[str]]]] = {}
         self._selection_mistakes: dict[str, Sequence[str]] = {}
@@ -78,12 +78,7 @@ class PluginManager:
 
     def load(self, sources: Iterable[Source] | None = None) -> None:
         """Load the given plugins, by default every entry point and plugin file. Failures are raised by `check`."""
-        if sources is None:
-            extend_path()
-            sources = [*installed_entry_points(GROUP), *find_files(self.config.directories)]
-        self.records, self._modules = import_plugins(sources, self.config, self._dispatcher, probe=self._probes_imports)
-        for name in register_modules(self._dispatcher, self.records, self._modules):
-            del self._modules[name]
+        self._loader.load(self._loader.find() if sources is None else sources)
         self._loaded.update((name, self.records[name]) for name in self._modules)
 
     def _adopt(self, plugin: str, hook: str, registrations: Sequence[Any]) -> Sequence[Any]:
@@ -129,7 +124,7 @@ class PluginManager:
 
     def notify[**P](self, hook: Callable[P, None], *_: P.args, **arguments: P.kwargs) -> None:
         """Call a hook that returns nothing, with keyword arguments. A plugin that raises or hangs becomes `failed`."""
-        getattr(self._dispatcher.pm.hook, hook.__name__)(**arguments)
+        getattr(self._loader.pm.hook, hook.__name__)(**arguments)
 
     def start(self, process: str, client: Callable[[], Client | None]) -> Startup:
         """Call `on_startup`, and `client` if a plugin takes one. Await the result's `run` while the process runs."""
@@ -160,7 +155,8 @@ class PluginManager:
 
     def _conforming(self, hook: str) -> list[Registered]:
         """Call a hook, and leave out the plugins with a class that does not fit its Protocol."""
-        found = collect(self._dispatcher, self.records, hook)
+        registrations, origins = self._loader.call(hook)
+        found = attribute(hook, registrations, origins, self.records)
         rejected = {
             author.name for author, _, value in found if not self._containment.class_conforms(author, hook, value)
         }
@@ -172,7 +168,7 @@ class PluginManager:
 
     def built_in_registrations[R](self, hook: Callable[[], Sequence[R]]) -> list[R]:
         """Return what the loaded built-in plugins register, including what is disabled or replaced."""
-        _, origins = self._dispatcher.collect(hook.__name__)
+        _, origins = self._loader.call(hook.__name__)
         return [value for value, plugin in origins if not self.records[plugin].is_third_party]
 
     def _select(self, hook: str, found: Sequence[Registered]) -> list[Registered]:

@@ -1,14 +1,16 @@
-"""Register plugins' modules with pluggy, and attribute the results of a hook to their plugins."""
+"""The special cases of registering plugins: their own hooks, wrong implementations, and the authors of results."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from types import ModuleType
 from typing import Any, NamedTuple
 
+import pluggy
+
 from windlass.errors import PluginError
 from windlass.plugin import hookspecs
-from windlass.plugin.introspection import SPECS, implementations
+from windlass.plugin.introspection import SPECS, Implementation
 from windlass.plugin.loading.contract import unknown_hook_error
-from windlass.plugin.loading.dispatch import Dispatcher
+from windlass.plugin.loading.dispatch import Dispatcher, Origins
 from windlass.plugin.loading.mistakes import module_mistakes
 from windlass.plugin.loading.records import PluginRecord, label
 
@@ -21,48 +23,45 @@ class Registered(NamedTuple):
     value: Any
 
 
-def register_modules(
-    dispatcher: Dispatcher, records: Mapping[str, PluginRecord], modules: Mapping[str, ModuleType]
+def declare_hooks(
+    dispatcher: Dispatcher, records: Mapping[str, PluginRecord], found: Mapping[str, Sequence[Implementation]]
 ) -> list[str]:
-    """Register the modules' hook implementations. Return the names of the plugins that break the contract."""
-    # pluggy calls in reverse order of registration, and hooks are to run in load order.
-    found = {name: implementations(module) for name, module in reversed(list(modules.items()))}
+    """Register and call only the plugins' `add_hooks`. Return the names of all hooks.
+
+    Plugins declare their hooks first, so that a wrong implementation is blamed on the plugin that has it.
+    """
     pm = dispatcher.pm
-    rejected = []
-    # Plugins declare their hooks first, so that a wrong implementation is blamed on the plugin that has it.
     for name, functions in found.items():
-        dispatcher.register(
-            records[name],
-            [implementation for implementation in functions if SPECS.get(implementation.hook) is hookspecs.add_hooks],
-        )
+        declaring = [function for function in functions if SPECS.get(function.hook) is hookspecs.add_hooks]
+        pm.register(dispatcher.guarded(records[name], declaring), name)
     pm.hook.add_hooks(pluginmanager=pm)
-    declared = [
-        *SPECS,
-        *(hook for hook, caller in vars(pm.hook).items() if caller.has_spec() and caller.name not in SPECS),
-    ]
-    for name, functions in found.items():
-        record = records[name]
-        pm.unregister(name=name)
-        reason = record.reason if record.breaks_contract else unknown_hook_error(functions, declared)
-        if not reason:
-            try:
-                dispatcher.register(record, functions)
-            except Exception as error:  # noqa: BLE001 - a mismatch, or whatever a replayed historic hook raises
-                reason = "; ".join(str(error).splitlines()) or repr(error)
-        if reason:
-            pm.set_blocked(name)
-            rejected.append(name)
-            record.fail(reason, breaks_contract=True)
-        elif record.is_third_party:
-            # A plugin that declares a hook may have a function of that name which calls it.
-            hooks = SPECS if hookspecs.add_hooks.__name__ in record.hooks else declared
-            record.mistakes = module_mistakes(modules[name], hooks)
-    return rejected
+    added = [hook for hook, caller in vars(pm.hook).items() if caller.has_spec() and caller.name not in SPECS]
+    return [*SPECS, *added]
 
 
-def collect(dispatcher: Dispatcher, records: Mapping[str, PluginRecord], hook: str) -> list[Registered]:
-    """Call a `register_*` hook. Raises PluginError for a registration that comes from no plugin's module."""
-    items, origins = dispatcher.collect(hook)
+def hook_error(record: PluginRecord, functions: Sequence[Implementation], declared: Sequence[str]) -> str:
+    """Return how a plugin has broken the contract so far, as with an unknown hook, or ''."""
+    return record.reason if record.breaks_contract else unknown_hook_error(functions, declared)
+
+
+def reject(pm: pluggy.PluginManager, record: PluginRecord, reason: str) -> None:
+    """Keep a plugin that breaks the contract out of all hook calls."""
+    pm.set_blocked(record.name)
+    record.fail(reason, breaks_contract=True)
+
+
+def note_mistakes(record: PluginRecord, module: ModuleType, declared: Sequence[str]) -> None:
+    """Record the mistakes in a third party's module that do not keep it from loading."""
+    if record.is_third_party:
+        # A plugin that declares a hook may have a function of that name which calls it.
+        hooks = SPECS if hookspecs.add_hooks.__name__ in record.hooks else declared
+        record.mistakes = module_mistakes(module, hooks)
+
+
+def attribute(
+    hook: str, items: Sequence[Any], origins: Origins, records: Mapping[str, PluginRecord]
+) -> list[Registered]:
+    """Return a hook's registrations with their plugins. Raises PluginError if one comes from no plugin's module."""
     # A wrapper may replace a registration with one of the same name, which still needs the original's section.
     kept = {id(item) for item in items}
     replaced = {label(item): plugin for item, plugin in reversed(origins) if id(item) not in kept}

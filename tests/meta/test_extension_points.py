@@ -1,4 +1,4 @@
-"""docs/extend/index.md has every hook, with public names and an example that implements it."""
+"""docs/reference/extension_points.md has every hook, with public names and an example that implements it."""
 
 import re
 from importlib import import_module
@@ -11,7 +11,7 @@ from tests.support.repository import ROOT
 from windlass.plugin.building import CONTEXTS
 from windlass.plugin.introspection import SPECS
 
-PAGE = (ROOT / "docs/extend/index.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/extension_points.md").read_text(encoding="utf-8")
 ROWS = re.findall(r"^\| [^|]+ \| \[`(\w+)`\]\(\S+\) \| ([^|]+) \| ([^|]+) \|$", PAGE, re.MULTILINE)
 
 
@@ -41,7 +41,7 @@ def sources_of(example):
     if template := re.fullmatch(r"`plugins new --type ([\w-]+)`", example):
         return [(ROOT / "core/windlass/cli/templates" / template[1] / "plugin.py.tmpl").read_text(encoding="utf-8")]
     if guide := re.fullmatch(r"\[.*\]\((.*)#(.*)\)", example):
-        sections = re.split(r"\n###? ", (ROOT / "docs/extend" / guide[1]).read_text(encoding="utf-8"))
+        sections = re.split(r"\n###? ", (ROOT / "docs/reference" / guide[1]).read_text(encoding="utf-8"))
         return [section for section in sections if anchor(section.partition("\n")[0]) == guide[2]]
     path = ROOT / example.strip("`")
     return [one.read_text(encoding="utf-8") for one in (path.rglob("*.py") if path.is_dir() else [path])]

@@ -114,7 +114,8 @@ def public_modules():
 
 
 def test_the_documented_public_modules_are_those_that_the_linter_allows():
-    section = (ROOT / "docs/extend/plugins.md").read_text().partition("## Public modules")[2].partition("\n## ")[0]
+    page = (ROOT / "docs/reference/extension_points.md").read_text()
+    section = page.partition("## Public modules")[2].partition("\n## ")[0]
     first_column = " ".join(re.findall(r"^\|([^|]*)\|", section, re.MULTILINE))
     assert set(re.findall(r"`([\w.]+)`", first_column)) == public_modules()
 

@@ -1,4 +1,4 @@
-"""Manifest formats: the files of other tools, converted to objects. See docs/extend/plugins.md.
+"""Manifest formats: the files of other tools, converted to objects. See docs/reference/tool_plugins.md.
 
 The `windlass` command converts files where they are, and sends the objects. The API server converts the files that
 reach it unconverted.

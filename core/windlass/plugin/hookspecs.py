@@ -190,10 +190,10 @@ def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
 
 @hookspec
 def register_manifest_formats() -> Sequence[DriverRegistration]:
-    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/extend/plugins.md.
+    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command.
 
     A format converts another tool's files to objects, for `apply`, `diff`, `delete` and the manifests endpoint.
-    `build` receives a `DriverContext`.
+    `build` receives a `DriverContext`. See docs/reference/tool_plugins.md.
 
     Built-in: `windlass_compose.plugin`. Example: `examples/plugins/env_files.py`.
     """
@@ -201,10 +201,10 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_preparers() -> Sequence[DriverRegistration]:
-    """Return `Preparer` builders. Runs in `windlass apply` and `windlass compose`. See docs/extend/plugins.md.
+    """Return `Preparer` builders. Runs in `windlass apply` and `windlass compose`.
 
     Each is named after a custom resource as `KIND.GROUP`, and is built only to apply an object of that kind. `build`
-    receives a `DriverContext`.
+    receives a `DriverContext`. See docs/reference/tool_plugins.md.
 
     Example: `plugins/addons/postgres`.
     """
@@ -424,7 +424,7 @@ def register_restore_rules() -> Sequence[RestoreRules]:
 
 @hookspec
 def register_commands() -> Sequence[click.Command | CommandRegistration]:
-    """Return commands for `windlass`. See docs/extend/plugins.md for their options and for names that are taken.
+    """Return commands for `windlass`. See docs/extend/developing.md.
 
     Built-in: `windlass_cluster.plugin`, `windlass_hostagent.plugin`.
     """

@@ -28,7 +28,7 @@ def test_a_webhook(shell):
 
 
 def test_a_plugin_in_the_test_cluster(shell):
-    shell.follow_example("extend/testing.md#testing-plugins")
+    shell.follow_example("extend/developing.md")
 
 
 def test_a_volume_driver(shell):

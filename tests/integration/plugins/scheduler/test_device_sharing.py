@@ -15,7 +15,7 @@ from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, 
 
 GPU = "nvidia.com/gpu"
 NODES = [NodeOptions("gpus", devices={GPU: 2})]
-GUIDE = text_of("extend/drivers.md#devices-dns-and-container-events")
+GUIDE = text_of("reference/node_plugins.md#choosing-a-device")
 
 
 def pod(name, share, count=1):

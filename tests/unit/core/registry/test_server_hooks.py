@@ -48,7 +48,7 @@ from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock
 
-PAGE = "extend/api_server.md#plugins-in-the-api-server"
+PAGE = "reference/api_server_plugins.md"
 NAMESPACE = "default"
 SERVICE = {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}
 

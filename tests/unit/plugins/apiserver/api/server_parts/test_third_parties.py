@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.manual import text_of
 
-PAGE = text_of("extend/api_server.md#plugins-in-the-api-server")
+PAGE = text_of("reference/api_server_plugins.md")
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 NOTES = "/apis/example.org/v1/namespaces/default/notes"
 NOTE = {"apiVersion": "example.org/v1", "kind": "Note", "metadata": {"name": "first"}, "text": "hello"}

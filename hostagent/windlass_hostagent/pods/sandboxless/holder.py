@@ -26,20 +26,20 @@ class HolderWorker(PodWorker):
 
     async def _sync(self) -> float | None:
         plan = PodPlan()
-        if self._deleted():
-            return await self._delete()
-        if self._must_finish(plan):
-            return await self._finish(plan)
-        if not await self._ensure_volumes():
+        if self._state.is_deleted:
+            return await self._ending.delete()
+        if self._outcome.must_finish(plan):
+            return await self._ending.finish(plan)
+        if not await self._preparation.ensure_volumes():
             return 0.0
-        self._is_holding = self._mounted.ready
-        await self._interrupt.run(self._reporter.report())
+        self._is_holding = self._preparation.mounted.ready
+        await self._interruption.run(self._reporter.report())
         return self._next_sync_seconds(plan)
 
     def _build_status(self, pod: Obj) -> Obj:
-        if self._ending or not self._is_holding:
+        if self._outcome.termination or not self._is_holding:
             return super()._build_status(pod)
-        began = (pod.get("status") or {}).get("startTime") or self._began
+        began = (pod.get("status") or {}).get("startTime") or self._state.began
         containers = [placeholder(spec, parse_rfc3339(began).timestamp()) for spec in pod["spec"]["containers"]]
         observed = PodObservation(containers=containers, generation=pod["metadata"].get("generation", 0))
         status = build_status(pod, observed, self._context.facts, rfc3339(self._context.clock.now()), began=began)

@@ -34,13 +34,13 @@ class Inspector(PodWorker):
     has_containers = False
 
     async def _sync(self) -> float | None:
-        if self._deleted():
-            return await self._delete()
-        if not self._must_finish(PodPlan()):
+        if self._state.is_deleted:
+            return await self._ending.delete()
+        if not self._outcome.must_finish(PodPlan()):
             self._reporter.announce()  # shows that the node is at work, if a pull is slow
-            if not await self._unless_interrupted(self._inspect_all()):
+            if not await self._interruption.unless_interrupted(self._inspect_all()):
                 return 0.0
-        return await self._finish(PodPlan())
+        return await self._ending.finish(PodPlan())
 
     async def _inspect_all(self) -> None:
         results: list[ContainerStatus] = []
@@ -55,8 +55,8 @@ class Inspector(PodWorker):
                 results.append(replace(result, exit_code=1, reason=error.reason, message=str(error)))
 
         await every(*map(inspect, self.pod["spec"]["containers"]))
-        self._observed = self._observed._replace(containers=results)
-        self._is_complete = True
+        self._state.observed = self._state.observed._replace(containers=results)
+        self._outcome.is_complete = True
 
     async def _describe(self, container: Obj) -> tuple[str, str]:
         """Return an image's id, and its description, which is empty if the runtime has none."""

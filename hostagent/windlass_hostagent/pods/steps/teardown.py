@@ -1,4 +1,4 @@
-"""Step: stop and remove a pod's sandboxes. Every part is safe to repeat, even if the setup never happened."""
+"""Step: remove a pod's sandboxes and old containers. Every part is safe to repeat, even if the setup never happened."""
 
 from collections.abc import Sequence
 
@@ -7,8 +7,9 @@ from windlass.plugin.interfaces.runtime import ContainerStatus, SandboxStatus
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.metrics import runtime_call
 from windlass_hostagent.pods.context import AgentContext
-from windlass_hostagent.pods.observation import LABEL_UID
+from windlass_hostagent.pods.observation import LABEL_UID, PodObservation
 from windlass_hostagent.pods.steps.network import detach
+from windlass_hostagent.pods.steps.termination_message import remove_attempt
 
 
 async def stop_sandbox(context: AgentContext, sandbox: SandboxStatus) -> None:
@@ -37,3 +38,11 @@ async def remove_sandboxes(
     for sandbox in sandboxes:
         await runtime_call("remove_podsandbox", context.runtime.remove_pod_sandbox(sandbox.id))
         fail_point("agent.after_remove_sandbox")
+
+
+async def remove_attempts(context: AgentContext, uid: str, observed: PodObservation, ids: Sequence[str]) -> None:
+    """Remove old attempts of a pod's containers, and their files."""
+    for old in [c for c in observed.containers if c.id in ids]:
+        await context.watchers.before_removal([old])
+        await runtime_call("remove_container", context.runtime.remove_container(old.id))
+        remove_attempt(context, uid, old.name, old.attempt)

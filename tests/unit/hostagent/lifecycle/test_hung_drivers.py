@@ -9,9 +9,9 @@ import pytest
 from windlass.apis.resources import PODS
 from windlass.plugin.interfaces.network import Attachment
 from windlass_hostagent.pods.manager import COLLECT_SECONDS
+from windlass_hostagent.pods.signals import ABANDON_SECONDS
 from windlass_hostagent.pods.steps.volumes import READY
 from windlass_hostagent.pods.termination_reason import TerminationReason
-from windlass_hostagent.pods.worker import ABANDON_SECONDS
 
 
 class Drivers:

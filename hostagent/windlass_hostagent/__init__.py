@@ -7,7 +7,7 @@ task. Read `HostAgent._run_parts` for their order, and then `pods/`.
 - `node/` registers the Node and reports its state. `eviction/` and `shutdown/` end pods for the node's sake.
   `confinement/` keeps one pod from taking all of its memory or processes.
 - `services/` and `policies/` pass Services and NetworkPolicies to their drivers, and `dns_server/` resolves their
-  names.
+  names. `networking.py` starts them.
 - `provisioning/` creates volumes, `devices/` assigns hardware, and `workers/` runs plugins' own work.
 - `server/` serves logs, exec and the measurements of `stats/`.
 

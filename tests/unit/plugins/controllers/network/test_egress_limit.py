@@ -134,7 +134,7 @@ async def test_a_node_without_a_pod_network_starts_no_pod_under_a_limit(cluster)
 @pytest.mark.long
 async def test_an_agent_applies_the_limit_and_lifts_it(tmp_path, monkeypatch):
     table = Table()
-    monkeypatch.setattr("windlass_hostagent.agent.LimitTable", lambda _data_dir: table)
+    monkeypatch.setattr("windlass_hostagent.networking.LimitTable", lambda _data_dir: table)
     async with running_agent(tmp_path) as node:
         await annotate(node, "none")
         node.start(runtime_name="process", cluster_cidrs=["10.244.0.0/16"], service_cidrs=["10.96.0.0/12"])

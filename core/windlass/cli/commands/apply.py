@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, nullcontext, redirect_stdout
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -79,61 +79,116 @@ def apply(  # noqa: PLR0913 - one per option
         _print(read(connection=_optional_connection(data_dir, kubeconfig, context)).files)
         return
     connection = connect(data_dir, kubeconfig, context)
+    request = _Request(
+        connection=connection,
+        namespace=namespace,
+        first_path=paths[0],
+        dry_run=dry_run,
+        prune=prune,
+        wait=wait,
+        rollback_on_failure=rollback_on_failure,
+        timeout_seconds=timeout,
+        force_conflicts=force_conflicts,
+        field_manager=field_manager,
+        output=output,
+    )
     results: list[ObjectResult] = []
-    show = partial(report, err=bool(output))
-
-    progress: list[str] = []
-
-    def show_progress(line: str) -> None:
-        progress.append(line)
-        show(line)
-
-    async def submit(client: Client, submission: Submission) -> list[ObjectResult]:
-        sender = Sender(submission, namespace, connection.kubeconfig.namespace, dry_run=dry_run)
-        if dry_run_value() == "client" and not prune:  # only the server knows what it would prune
-            return await sender.preview(client)
-        release = ReleaseOptions(
-            rolls_back_on_failure=rollback_on_failure or submission.rolls_back_on_failure,
-            records_readiness=wait,
-            timeout_seconds=timeout,
-            commit=commit_of(paths[0]),
-            report=show_progress,
-        )
-        return await sender.apply(
-            client, force=force_conflicts, field_manager=field_manager, include_object=output == "yaml", release=release
-        )
-
-    async def wait_for_results(client: Client) -> None:
-        from windlass.client.rollout import wait_until_ready  # noqa: PLC0415 - only --wait needs it
-
-        warn = partial(report, err=True)
-        await wait_until_ready(client, results, timeout_seconds=timeout, report=show, clock=BlockingClock(), warn=warn)
-
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
         with ExitStack() as cleanup:
             submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
-            if not dry_run and custom_groups_in(submission.files):
-                from windlass.cli.preparing import prepare_submission  # noqa: PLC0415 - few files need it
-
-                prepare_submission(
-                    connection,
-                    submission,
-                    data_dir,
-                    namespace=namespace,
-                    force=force_conflicts,
-                    field_manager=field_manager,
-                )
-            try:
-                results.extend(connection.run_without_loop(partial(submit, submission=submission)))
-            except KeyboardInterrupt:
-                if not dry_run:
-                    report(f"note: {CONTINUES}", err=True)
-                raise
+            request.prepare(submission, data_dir)
+            results.extend(request.send(submission))
         _show(results, output, dry_run=dry_run, server_side=server_side)
+        if request.must_wait(submission):
+            connection.run_without_loop(partial(request.wait_until_ready, results=results))
+
+
+@dataclass(kw_only=True, eq=False, repr=False)
+class _Request:
+    """The steps of one `apply` that contact the cluster."""
+
+    connection: Connection
+    namespace: str
+    first_path: str
+    dry_run: bool
+    prune: bool
+    wait: bool
+    rollback_on_failure: bool
+    timeout_seconds: float
+    force_conflicts: bool
+    field_manager: str
+    output: str | None
+    has_progress: bool = False
+    """Whether the server has reported the progress of the release."""
+
+    def prepare(self, submission: Submission, data_dir: DataDir) -> None:
+        """Run the plugins' preparers, if the files have custom resources."""
+        if self.dry_run or not custom_groups_in(submission.files):
+            return
+        from windlass.cli.preparing import prepare_submission  # noqa: PLC0415 - few files need it
+
+        prepare_submission(
+            self.connection,
+            submission,
+            data_dir,
+            namespace=self.namespace,
+            force=self.force_conflicts,
+            field_manager=self.field_manager,
+        )
+
+    def send(self, submission: Submission) -> list[ObjectResult]:
+        """Apply the files, and return the result for each object."""
+        try:
+            return self.connection.run_without_loop(partial(self._submit, submission=submission))
+        except KeyboardInterrupt:
+            if not self.dry_run:
+                report(f"note: {CONTINUES}", err=True)
+            raise
+
+    async def _submit(self, client: Client, submission: Submission) -> list[ObjectResult]:
+        sender = Sender(submission, self.namespace, self.connection.kubeconfig.namespace, dry_run=self.dry_run)
+        if dry_run_value() == "client" and not self.prune:  # only the server knows what it would prune
+            return await sender.preview(client)
+        release = ReleaseOptions(
+            rolls_back_on_failure=self._rolls_back(submission),
+            records_readiness=self.wait,
+            timeout_seconds=self.timeout_seconds,
+            commit=commit_of(self.first_path),
+            report=self._show_progress,
+        )
+        return await sender.apply(
+            client,
+            force=self.force_conflicts,
+            field_manager=self.field_manager,
+            include_object=self.output == "yaml",
+            release=release,
+        )
+
+    def _rolls_back(self, submission: Submission) -> bool:
+        return self.rollback_on_failure or submission.rolls_back_on_failure
+
+    def _show_progress(self, line: str) -> None:
+        self.has_progress = True
+        report(line, err=bool(self.output))
+
+    def must_wait(self, submission: Submission) -> bool:
+        """Return whether the command has to wait for the workloads, because the server has not."""
         # The server's verdict is final. One of the preceding release ignores the option, and reports no progress.
-        has_waited = (rollback_on_failure or submission.rolls_back_on_failure) and progress
-        if (wait or rollback_on_failure) and not (dry_run or has_waited):
-            connection.run_without_loop(wait_for_results)
+        has_waited = self._rolls_back(submission) and self.has_progress
+        return (self.wait or self.rollback_on_failure) and not (self.dry_run or has_waited)
+
+    async def wait_until_ready(self, client: Client, results: list[ObjectResult]) -> None:
+        """Wait until the workloads are available and the Jobs are complete."""
+        from windlass.client.rollout import wait_until_ready  # noqa: PLC0415 - only --wait needs it
+
+        await wait_until_ready(
+            client,
+            results,
+            timeout_seconds=self.timeout_seconds,
+            report=partial(report, err=bool(self.output)),
+            clock=BlockingClock(),
+            warn=partial(report, err=True),
+        )
 
 
 def _show(results: Sequence[ObjectResult], output: str | None, *, dry_run: bool, server_side: bool) -> None:

@@ -1,1 +1,1 @@
-"""Compares `windlass run` with `sbatch` on a real Slurm. docs/python/run.md has the results."""
+"""Compares `windlass run` with `sbatch` on a real Slurm. docs/reference/runs.md has the results."""

@@ -1,6 +1,6 @@
 # A `script` is submitted with `options`. When it calls `idle` to wait for a signal, the `action` follows. `files` are all that it leaves, and
 # `code` is the exit code of `sbatch --wait` and of `windlass run`, or the state of a job that Slurm has stopped.
-# The keys `slurm` and `windlass` have what differs, which belongs in docs/python/run.md too.
+# The keys `slurm` and `windlass` have what differs, which belongs in docs/reference/runs.md too.
 # $INDEX and $COUNT stand for each side's variables.
 
 # Signals

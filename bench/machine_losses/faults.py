@@ -72,10 +72,7 @@ def replace(rig, machines):
 
 
 def _remove(rig, machine):
-    """An extension may reject this until the other machines have caught up.
-
-    A file that was open in a power failure is set aside on its machine, which delays this until the Node is NotReady.
-    """
+    """An extension may reject this until the other machines have caught up, and so may an upload that has failed."""
     output = rig.operator.windlass("remove", machine.name, check=False)
     expect("is forbidden" not in output, output)
     expect("wait until its Node is NotReady" not in output, output)

@@ -54,8 +54,10 @@ class Writers:
         pauses = []
         for machine in machines:
             times = [start, *(at for _, at in self._writes[machine] if start < at < end), end]
-            pauses += [later - earlier for earlier, later in itertools.pairwise(times)]
-        return max(pauses)
+            pauses += [(later - earlier, earlier, machine.name) for earlier, later in itertools.pairwise(times)]
+        seconds, since, name = max(pauses)
+        print(f"{self.workload.name}: the longest pause was on {name}, from {since - start:.1f} s after the fault")
+        return seconds
 
 
 class Trial:

@@ -4,6 +4,7 @@ It needs rclone, fuse3, and `garage` on the PATH, from which it makes the image.
 """
 
 import hashlib
+import shutil
 from http.client import HTTPConnection, HTTPException
 
 from tests.support.garage import garage_archive
@@ -14,6 +15,7 @@ from windlass.testing.dockerd import busybox_layer
 
 STORE = "/apis/garage.windlass.dev/v1/filestores/cluster"
 PODS = "/api/v1/namespaces/default/pods?labelSelector=app%3Dfiles"
+CLAIM_PATH = "/api/v1/namespaces/default/persistentvolumeclaims/files"
 PORT = 8010
 SIZES = (100, 20_000)
 """Garage keeps a small file in its database, and a larger one in a block."""
@@ -102,6 +104,16 @@ class Workload:
         self._find_writers(rig)
         for machine in rig.machines:
             self._call(rig, machine, "list")
+        self._delete_set_aside(rig)
+
+    def _delete_set_aside(self, rig):
+        """Delete the files that were open in a power failure, as an administrator must before a drain."""
+        for machine in rig.machines:
+            for directory in machine.file(machine.data_dir).glob("agent/*/volumes/windlass-remote/unsent/*"):
+                print(f"deleting what {machine.name} has set aside")
+                shutil.rmtree(directory)
+        conditions = get(rig.operator, CLAIM_PATH)["status"].get("conditions", ())
+        expect(all(one.get("reason") != "SetAside" for one in conditions), "the claim reports files that are set aside")
 
     def _find_writers(self, rig):
         pods = {pod["spec"].get("nodeName"): pod["status"] for pod in by_name(rig.operator, PODS).values()}

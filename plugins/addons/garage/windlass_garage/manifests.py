@@ -10,8 +10,11 @@ from windlass_garage.names import LABEL, NAME, POOL_LABEL, SYSTEM
 SCRIPT = files(__package__).joinpath("start.sh").read_text()
 METADATA = {"name": NAME, "namespace": SYSTEM, "labels": {LABEL: NAME}}
 SECRET_KEY = "rpc-secret"  # noqa: S105 - the key's name
-FAST_DISCONNECTS = {"name": "net.ipv4.tcp_retries2", "value": "3"}
-"""Garage sends reads to a dead peer until their connection breaks. This breaks it after 3 seconds."""
+FAST_DISCONNECTS = {"name": "net.ipv4.tcp_retries2", "value": "2"}
+"""Garage sends reads to a dead peer until their connection breaks. This breaks it after 1.4 to 3 seconds.
+
+That time starts with the next packet. If the peer has died during a request, that is a mount's retry, 5 seconds later.
+"""
 
 
 def secret(rpc_secret: str) -> Obj:

@@ -74,6 +74,7 @@ nav:
   - Extend:
       - extend/index.md
       - extend/tutorial.md
+      - extend/developing.md
       - extend/plugins.md
       - extend/operators.md
       - extend/typed_objects.md
@@ -91,17 +92,59 @@ nav:
       - extend/limits.md
   - Reference:
       - reference/index.md
-      - reference/cli.md
-      - reference/configuration.md
-      - reference/metrics.md
-      - reference/releases.md
-      - reference/compose_keys.md
-      - reference/extensions.md
-      - reference/machine_providers.md
-      - reference/api.md
-      - reference/plugin_hooks.md
-      - reference/plugin_types.md
-      - reference/backups.md
+      - Commands and settings:
+          - reference/cli.md
+          - reference/command_conventions.md
+          - reference/configuration.md
+          - reference/glossary.md
+          - reference/platforms.md
+          - reference/installation_options.md
+          - reference/extensions.md
+      - Manifests:
+          - reference/apply.md
+          - reference/releases.md
+          - reference/api.md
+          - reference/images.md
+          - reference/storage.md
+          - reference/unsent_files.md
+          - reference/networking.md
+          - reference/cni.md
+          - reference/ingress.md
+          - reference/dns.md
+          - reference/postgres.md
+          - reference/scheduler.md
+          - reference/addons.md
+      - Compose:
+          - reference/compose_keys.md
+          - reference/compose_services.md
+          - reference/compose_networks.md
+          - reference/compose_storage.md
+      - Python jobs:
+          - reference/runs.md
+          - reference/python_builds.md
+          - reference/gpus.md
+          - reference/queues.md
+      - Operation:
+          - reference/machines.md
+          - reference/zookeeper.md
+          - reference/pools.md
+          - reference/machine_providers.md
+          - reference/monitoring.md
+          - reference/metrics.md
+          - reference/backups.md
+          - reference/upgrades.md
+          - reference/security.md
+      - Plugins:
+          - reference/extension_points.md
+          - reference/plugin_hooks.md
+          - reference/plugin_types.md
+          - reference/plugin_loading.md
+          - reference/kinds_and_operators.md
+          - reference/api_server_plugins.md
+          - reference/node_plugins.md
+          - reference/tool_plugins.md
+          - reference/test_kit.md
+          - reference/replay.md
       - reference/compatibility.md
       - reference/benchmarks.md
       - reference/architecture.md

@@ -1,6 +1,6 @@
 """Windlass: a container orchestrator that speaks the Kubernetes API and is extended with plugins.
 
-This module has the names that most plugins need. docs/extend/plugins.md lists the other public modules.
+This module has the names that most plugins need. docs/reference/extension_points.md lists the other public modules.
 """
 
 import sys

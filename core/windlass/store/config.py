@@ -84,7 +84,7 @@ class StoresSchema(Schema):
 
     zookeeper = fields.Nested(
         ZooKeeperSchema,
-        metadata={"description": "The connection to [ZooKeeper](../operate/high_availability.md#zookeeper)."},
+        metadata={"description": "The connection to [ZooKeeper](zookeeper.md#zookeeper)."},
     )
     local_backups = fields.Boolean(
         metadata={

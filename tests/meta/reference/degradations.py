@@ -19,7 +19,7 @@ MEANINGS = {
     "NeighbourTableFull": "The kernel's ARP table is nearly full. Raise the limit that the message names.",
     "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster, and other machines can route to them.",
     "NoSourceCheck": "The kernel lacks nftables for bridges, so a pod can [forge its address](#source-addresses).",
-    "NotRoot": "The node lacks [privileges](../operate/clusters.md#privileges), so its pods have no network of their own, "
+    "NotRoot": "The node lacks [privileges](machines.md#privileges), so its pods have no network of their own, "
     "no Services and no cluster DNS.",
     "PoliciesNotEnforced": "The node cannot apply NetworkPolicies.",
     "RangeOverlap": "The range of the pods or the Services overlaps a network of the host. The host's network has priority.",

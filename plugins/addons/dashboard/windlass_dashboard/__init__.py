@@ -1,4 +1,4 @@
-"""The web dashboard. `Page` is its only public name; see docs/extend/plugins.md.
+"""The web dashboard. `Page` is its only public name; see docs/reference/tool_plugins.md.
 
     browser ──HTTP on loopback──▶ `windlass dashboard` (gateway/) ──HTTPS, the user's kubeconfig──▶ API server
 

@@ -29,7 +29,7 @@ class DockerSchema(Schema):
         values=fields.String(validate=validate.Regexp(r"^-?\d+(:-?\d+)?$")),
         metadata={
             "description": 'Limits for every new container, as in `docker run --ulimit`: `{nofile = "1024:4096"}`.',
-            "default": "the daemon's, with [more open files](../operate/clusters.md#dockers-settings)",
+            "default": "the daemon's, with [more open files](machines.md#dockers-settings)",
         },
     )
     call_seconds = fields.Float(

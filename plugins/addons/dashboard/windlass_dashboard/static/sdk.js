@@ -1,4 +1,4 @@
-// The names that other plugins' pages may import. They stay compatible between releases; see docs/extend/plugins.md.
+// The names that other plugins' pages may import. They stay compatible between releases; see docs/reference/tool_plugins.md.
 
 export { objectHref } from "./app/router.js";
 export { webUrl } from "./cluster/addresses.js";

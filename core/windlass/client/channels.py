@@ -110,9 +110,9 @@ async def receive_output(
 
 
 async def exec_in_pod(client: Client, pod: Obj, container: str, command: Sequence[str]) -> tuple[Obj, str]:
-    """Run a command. Return its Status as `receive_output` does, and the last 1,000 bytes of its standard error.
+    """Run a command, and return its Status and the last 1,000 bytes of its standard error.
 
-    Raises ApiError if it cannot be started.
+    The Status is {} if the connection closes first. Raises ApiError if the command cannot be started.
     """
     path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/exec"
     params = [("container", container), ("stderr", "true"), *(("command", word) for word in command)]

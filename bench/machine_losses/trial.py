@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from machine_losses.faults import KINDS, LEADER, PLACES, Fault
 from tests.support.simulator.clients import NotYetError, expect, retry
 
-INTERVAL_SECONDS = 0.25
 STEADY_SECONDS = 2
 """How long writes must work again before a fault is repaired, and before the next one."""
 
@@ -29,7 +28,7 @@ class Writers:
 
     def write_until(self, stopped, place):
         last_error = ""
-        while not stopped.wait(INTERVAL_SECONDS):
+        while not stopped.wait(self.workload.interval_seconds):
             machine = self._rig.machines[place]
             number = next(self._numbers)
             began = time.monotonic()
@@ -160,7 +159,8 @@ class Trial:
 
     def _verify(self, seed, writers):
         name = writers.workload.name
-        lost = writers.acknowledged - retry(writers.workload.stored, self._rig)
+        lost = writers.acknowledged - retry(writers.workload.stored, self._rig, writers.acknowledged)
         self._report(f"seed {seed}: {name}: {len(lost)} of {len(writers.acknowledged)} acknowledged writes are lost")
         if lost:
             self.problems.append(f"seed {seed}: {name} has lost {sorted(lost)[:20]}")
+        writers.acknowledged.clear()  # otherwise each seed would take longer than the last

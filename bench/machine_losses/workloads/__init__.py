@@ -11,6 +11,8 @@ class Interface(Protocol):
     name: str
     extensions: tuple[str, ...]
     """The folders of plugins/addons that the machines need."""
+    interval_seconds: float
+    """The time between two writes of a machine."""
     bounds_seconds: dict[str, float]
     """The longest permitted pause, by the kind of fault: power, cut, drain or replace."""
 
@@ -26,8 +28,8 @@ class Interface(Protocol):
         Each machine has a thread that calls it. It must time out within 30 seconds.
         """
 
-    def stored(self, rig):
-        """Return the set of numbers that are stored intact."""
+    def stored(self, rig, wanted):
+        """Return the set of numbers that are stored intact. It may leave out those that are not `wanted`."""
 
 
 def names():

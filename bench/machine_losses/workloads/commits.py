@@ -11,6 +11,7 @@ from tests.support.simulator.databases import TABLE, Database, push_image
 class Workload:
     name = "commits"
     extensions = ("postgres",)
+    interval_seconds = 0.25
     bounds_seconds = dict.fromkeys(("power", "cut", "replace"), 25) | {"drain": 5}
 
     def install(self, rig):
@@ -25,5 +26,5 @@ class Workload:
     def write(self, _rig, machine, number):
         self._database.write(machine, number)
 
-    def stored(self, _rig):
+    def stored(self, _rig, _wanted):
         return self._database.stored()

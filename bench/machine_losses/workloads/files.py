@@ -17,6 +17,7 @@ STORE = "/apis/garage.windlass.dev/v1/filestores/cluster"
 PODS = "/api/v1/namespaces/default/pods?labelSelector=app%3Dfiles"
 CLAIM_PATH = "/api/v1/namespaces/default/persistentvolumeclaims/files"
 PORT = 8010
+FOLDER_FILES = 200
 SIZES = (100, 20_000)
 """Garage keeps a small file in its database, and a larger one in a block."""
 SCRIPT = f"""#!/bin/sh
@@ -27,7 +28,7 @@ case $QUERY_STRING in
     list) ls ;;
     read-*) cd ${{QUERY_STRING#read-}} && ls | busybox xargs -r -P 4 -n 20 busybox md5sum ;;
     *)
-        folder=$((QUERY_STRING / 200))
+        folder=$((QUERY_STRING / {FOLDER_FILES}))
         size=$((QUERY_STRING % 2 ? {SIZES[1]} : {SIZES[0]}))
         mkdir -p $folder &&
             busybox yes $QUERY_STRING | busybox head -c $size | busybox dd of=$folder/$QUERY_STRING conv=fsync ;;
@@ -75,6 +76,7 @@ def checksum_of(number):
 class Workload:
     name = "files"
     extensions = ("garage",)
+    interval_seconds = 0.5
     bounds_seconds = dict.fromkeys(("power", "cut", "drain", "replace"), 10)
 
     def __init__(self):
@@ -125,11 +127,11 @@ class Workload:
     def write(self, rig, machine, number):
         self._call(rig, machine, number)
 
-    def stored(self, rig):
-        """Read every file on the newest machine, which has received most of them from the others."""
+    def stored(self, rig, wanted):
+        """Read the files on the newest machine, which has received most of them from the others."""
         machine = max(rig.machines, key=list(rig.world.machines.values()).index)
         found = set()
-        for folder in self._call(rig, machine, "list"):
+        for folder in sorted({number // FOLDER_FILES for number in wanted}):
             for line in self._call(rig, machine, f"read-{folder}", timeout_seconds=300):
                 checksum, name = line.split()
                 if checksum == checksum_of(int(name)):

@@ -1,6 +1,7 @@
 """Runs the copy in a process of its own, so that it takes no time from the agent's event loop and can be killed."""
 
 import asyncio
+import json
 import sys
 import tempfile
 import time
@@ -12,6 +13,8 @@ from pathlib import Path
 from windlass.errors import BackupError
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.threads import in_own_thread
+from windlass_hostlib.copying.baseline import OUTDATED_EXIT_CODE, SURVEY, Survey
+from windlass_hostlib.copying.passes import OutdatedError
 
 PROGRAM = (sys.executable, "-P", "-m", "windlass_hostlib.copying.program")
 EXIT_SECONDS = 10.0
@@ -23,6 +26,7 @@ class Mirrored:
     """A finished copy. `pause_seconds` is the duration of its last pass."""
 
     pause_seconds: float
+    survey: Survey | None = None
 
 
 async def remove_mirrors(directory: Path) -> None:
@@ -32,15 +36,16 @@ async def remove_mirrors(directory: Path) -> None:
 
 @asynccontextmanager
 async def consistent_mirror(
-    source: str, mirror: Path, pause: Pause, spare_bytes: int, *, is_live: bool = False
+    source: str, mirror: Path, pause: Pause, spare_bytes: int, *, is_live: bool = False, baseline: Path | None = None
 ) -> AsyncIterator[Mirrored]:
     """Provide at `mirror` what `source` contained inside `pause()`, until the block ends. Raises BackupError.
 
-    With `is_live`, the writers go on inside `pause()`, and each file is read once.
+    With `is_live`, the writers go on inside `pause()`, and each file is read once. With the path of a `baseline`,
+    which need not exist, the copy omits what that has, and replaces it. That may raise OutdatedError.
     """
     try:
         try:
-            mirrored = await _create(source, mirror, pause, spare_bytes, "live" if is_live else "paused")
+            mirrored = await _create(source, mirror, pause, spare_bytes, "live" if is_live else "paused", baseline)
         except OSError as error:
             raise BackupError(f"cannot copy the volume: {error}") from error
         yield mirrored
@@ -48,17 +53,19 @@ async def consistent_mirror(
         await remove_mirrors(mirror)
 
 
-async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int, mode: str) -> Mirrored:
+async def _create(
+    source: str, mirror: Path, pause: Pause, spare_bytes: int, mode: str, baseline: Path | None
+) -> Mirrored:
     await remove_mirrors(mirror)
     mirror.parent.mkdir(mode=0o700, parents=True, exist_ok=True)  # a mirror may have set-user-ID programs
     store = tempfile.mkdtemp(prefix=".store-", dir=mirror.parent)
     try:
         pipe = asyncio.subprocess.PIPE
-        copier = await asyncio.create_subprocess_exec(
-            *PROGRAM, source, store, mirror, str(spare_bytes), mode, stdin=pipe, stdout=pipe, stderr=pipe
-        )
+        arguments = (source, store, str(mirror), str(spare_bytes), mode, str(baseline or ""))
+        copier = await asyncio.create_subprocess_exec(*PROGRAM, *arguments, stdin=pipe, stdout=pipe, stderr=pipe)
         try:
-            return await _pause_for_last_pass(copier, pause)
+            seconds = await _pause_for_last_pass(copier, pause)
+            return Mirrored(seconds, await in_own_thread(_read_survey, Path(store)) if baseline else None)
         finally:
             with suppress(ProcessLookupError):
                 copier.kill()
@@ -68,8 +75,12 @@ async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int, mod
         await remove_mirrors(Path(store))
 
 
-async def _pause_for_last_pass(copier: asyncio.subprocess.Process, pause: Pause) -> Mirrored:
-    """Pause the application between the copier's two lines of output, and wait for its exit. Raises OSError."""
+def _read_survey(store: Path) -> Survey:
+    return Survey(**json.loads((store / SURVEY).read_bytes()))
+
+
+async def _pause_for_last_pass(copier: asyncio.subprocess.Process, pause: Pause) -> float:
+    """Pause the application between the copier's two lines, and return for how long once it exits. Raises OSError."""
     assert copier.stdin is not None
     assert copier.stdout is not None
     assert copier.stderr is not None
@@ -82,6 +93,8 @@ async def _pause_for_last_pass(copier: asyncio.subprocess.Process, pause: Pause)
             seconds = time.monotonic() - started
     errors = (await copier.stderr.read()).decode(errors="replace").splitlines()
     exit_code = await copier.wait()
+    if exit_code == OUTDATED_EXIT_CODE:
+        raise OutdatedError
     if exit_code:
         raise OSError(errors[-1] if errors else f"the copying process exited with {exit_code}")
-    return Mirrored(seconds)
+    return seconds

@@ -9,6 +9,7 @@ import errno
 import os
 import stat
 import time
+from collections.abc import Iterable
 from concurrent.futures import Executor
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,6 +22,12 @@ from windlass_hostlib.copying.rclone import is_rclone_mount
 PORTABLE_ATTRIBUTES = ("user.", "trusted.", "security.", "system.posix_acl_")
 """The others belong to one type of file system."""
 REPLACEMENTS = 10
+MAX_LATE_BYTES = 16 << 20
+"""What the pause may copy of the files that earlier passes have omitted. Each counts as at least one chunk."""
+
+
+class OutdatedError(Exception):
+    """Too much of the omitted content is needed after all. A copy that omits nothing will succeed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +38,8 @@ class Inode:
     attributes: dict[str, bytes]
     link_target: str
     is_settled: bool
+    is_omitted: bool = False
+    """Whether the store lacks its content, because the last backup has it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,9 +81,14 @@ def _attributes(path: str) -> dict[str, bytes]:
 
 
 class Passes:
-    """Keeps a store and a listing up to date with a directory. Every method raises OSError."""
+    """Keeps a store and a listing up to date with a directory. Every method raises OSError.
 
-    def __init__(self, source: str, store: Path) -> None:
+    `omissible` has the keys of the files whose content is not needed while they have a certain ctime.
+    """
+
+    def __init__(self, source: str, store: Path, omissible: dict[str, int] | None = None) -> None:
+        self._omissible = omissible or {}
+        self._late_bytes = 0
         self._source = source
         self._store = store
         self._root = Path(source).stat()
@@ -93,7 +107,7 @@ class Passes:
                 stored.unlink()
 
     def run_paused(self, threads: Executor) -> None:
-        """Copy what has changed as fast as possible. Nothing waits for the disk that need not."""
+        """Copy what has changed as fast as possible. Nothing waits for the disk that need not. Raises OutdatedError."""
         self._is_paused = True
         self._threads = threads
         self._run()
@@ -105,6 +119,12 @@ class Passes:
         self._run()
         self._check_mounted()
         self.listing = as_tree(self.listing)
+
+    def require(self, keys: Iterable[str]) -> None:
+        """Let the next pass copy some files that were omitted."""
+        for key in keys:
+            del self._omissible[key]
+            del self.listing.inodes[key]
 
     def _check_mounted(self) -> None:
         if key_of(Path(self._source).stat()) != self.listing.root:
@@ -169,25 +189,35 @@ class Passes:
         path = f"/proc/self/fd/{pinned}"  # this inode, whatever happens to its name
         is_reliable = self._has_reliable_times and found.st_dev == self._root.st_dev
         is_settled = is_reliable and not self._is_paused and timestamps.is_old(found, started_ns)
-        if stat.S_ISREG(found.st_mode):
+        is_omitted = is_settled and self._omissible.get(key_of(found)) == found.st_ctime_ns
+        if stat.S_ISREG(found.st_mode) and not is_omitted:
             is_settled = self._copy(path, found, is_settled=is_settled)
         elif stat.S_ISDIR(found.st_mode):
             os.close(os.open(".", os.O_RDONLY, dir_fd=pinned))  # `walk` skips one that a file server denies to root
         link_target = os.readlink("", dir_fd=pinned) if stat.S_ISLNK(found.st_mode) else ""
         attributes = _attributes(path) if self._has_attributes else {}
-        return Inode(found, attributes, link_target, is_settled)
+        return Inode(found, attributes, link_target, is_settled, is_omitted)
 
     def _copy(self, path: str, found: os.stat_result, *, is_settled: bool) -> bool:
         """Update a file's copy, and return whether it is still settled."""
         key = key_of(found)
+        known = self.listing.inodes.get(key)
+        if self._is_paused and known and known.is_omitted:
+            self._count_late(found)
         with (
             descriptor_of(path, os.O_RDONLY | os.O_NOATIME) as source,
             descriptor_of(f"{self._store}/{key}", os.O_RDWR | os.O_CREAT) as copy,
         ):
             is_settled = is_settled and timestamps.protect_mapped_pages(source)
             # A clone waits until the source is on disk.
-            may_clone = not self._is_paused and key not in self.listing.inodes
+            may_clone = not self._is_paused and (known is None or known.is_omitted)
             if not (may_clone and content.clone(source, copy)):
                 # Not the size of `found`: on a remote volume, only `open` checks for another node's version.
                 content.update(source, copy, os.fstat(source).st_size, self._threads)
         return is_settled
+
+    def _count_late(self, found: os.stat_result) -> None:
+        """Keep the pause short: writing a whole file takes longer than updating its copy."""
+        self._late_bytes += max(found.st_blocks * trees.BLOCK, content.CHUNK_BYTES)
+        if self._late_bytes > MAX_LATE_BYTES:
+            raise OutdatedError

@@ -1,9 +1,11 @@
-"""The process that copies: `python -m windlass_hostlib.copying.program SOURCE STORE MIRROR SPARE_BYTES [paused|live]`.
+"""The process that copies. Its arguments are `SOURCE STORE MIRROR SPARE_BYTES [paused|live [BASELINE]]`.
 
 It prints a line when it is ready for the pause, reads one when the application is paused, and prints another when that
-may resume. It exits as soon as its standard input closes, because the agent has died.
+may resume. It exits as soon as its standard input closes, because the agent has died. With a baseline, it
+replaces that file, and leaves a survey in the store.
 """
 
+import json
 import math
 import os
 import resource
@@ -11,13 +13,15 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict
 from pathlib import Path
 from tempfile import TemporaryFile
 
 from windlass.plugin.hostfs import trees
 from windlass_hostlib.copying import content
+from windlass_hostlib.copying.baseline import OUTDATED_EXIT_CODE, SURVEY, Baseline
 from windlass_hostlib.copying.building import build_tree
-from windlass_hostlib.copying.passes import Passes
+from windlass_hostlib.copying.passes import OutdatedError, Passes
 
 MAX_LIVE_PASSES = 6
 SHORT_PASS_SECONDS = 0.05
@@ -26,8 +30,8 @@ LEAST_GAIN = 0.8
 STALL_SECONDS = 600.0
 LEAST_PROGRESS_SECONDS = 0.01
 MAX_THREADS = 4
-MAX_MEMORY_BYTES = 2 << 30
-"""Enough for the listings of about a million files."""
+MAX_MEMORY_BYTES = 3 << 30
+"""Enough for the listings and the baselines of about a million files."""
 MIB = 1 << 20
 
 
@@ -46,11 +50,15 @@ def check_space(source: str, store: Path, spare_bytes: int) -> None:
         )
 
 
-def _converge(passes: Passes) -> None:
+def _converge(passes: Passes, baseline: Baseline) -> None:
     previous_seconds = math.inf
     for _ in range(MAX_LIVE_PASSES):
         started = time.monotonic()
         passes.run_live()
+        moved = baseline.find_moved(passes.listing)
+        if moved:
+            passes.require(moved)
+            passes.run_live()
         seconds = time.monotonic() - started
         if seconds < SHORT_PASS_SECONDS or seconds > previous_seconds * LEAST_GAIN:
             return
@@ -73,15 +81,16 @@ def _exit_on_stall(is_ready: threading.Event) -> None:
         used_seconds = time.process_time()
 
 
-def _copy(source: str, store: Path, mirror: Path, spare_bytes: int, *, is_live: bool) -> None:
+def _copy(source: str, store: Path, mirror: Path, spare_bytes: int, baseline_path: str, *, is_live: bool) -> None:
     is_ready = threading.Event()
     is_paused = threading.Event()
     threading.Thread(target=_exit_on_stall, args=(is_ready,), daemon=True).start()
     threading.Thread(target=_follow_agent, args=(is_paused,), daemon=True).start()
-    passes = Passes(source, store)
+    baseline = Baseline.load(Path(baseline_path)) if baseline_path else Baseline({})
+    passes = Passes(source, store, baseline.settled_ctimes())
     check_space(source, store, spare_bytes)
     if not is_live:
-        _converge(passes)
+        _converge(passes, baseline)
     is_ready.set()
     os.write(sys.stdout.fileno(), b"ready\n")
     is_paused.wait()
@@ -92,13 +101,20 @@ def _copy(source: str, store: Path, mirror: Path, spare_bytes: int, *, is_live: 
         with ThreadPoolExecutor(min(MAX_THREADS, len(os.sched_getaffinity(0)))) as threads:
             passes.run_paused(threads)
     os.write(sys.stdout.fileno(), b"copied\n")
+    if baseline.find_moved(passes.listing):
+        raise OutdatedError
+    if baseline_path:
+        survey = baseline.advance(passes.listing, store, Path(baseline_path))
+        (store / SURVEY).write_text(json.dumps(asdict(survey)))
     build_tree(passes.listing, store, mirror)
 
 
-def _main(source: str, store: str, mirror: str, spare_bytes: str, mode: str = "paused") -> None:
+def _main(source: str, store: str, mirror: str, spare_bytes: str, mode: str = "paused", baseline: str = "") -> None:
     resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
     try:
-        _copy(source, Path(store), Path(mirror), int(spare_bytes), is_live=mode == "live")
+        _copy(source, Path(store), Path(mirror), int(spare_bytes), baseline, is_live=mode == "live")
+    except OutdatedError:
+        os._exit(OUTDATED_EXIT_CODE)  # at once, because the application may be paused
     except PermissionError as error:
         sys.exit(f"{error}. An NFS server must export the volume with no_root_squash")
     except OSError as error:

@@ -11,6 +11,7 @@ import pytest
 from windlass.plugin.hostfs import trees
 from windlass_hostlib.copying import passes as passes_module
 from windlass_hostlib.copying import program
+from windlass_hostlib.copying.baseline import Baseline
 from windlass_hostlib.copying.passes import Passes, key_of
 
 
@@ -93,5 +94,5 @@ def test_a_file_system_may_lack_attributes(passes, file, monkeypatch):
 def test_live_passes_stop_when_they_are_short_or_get_no_shorter(monkeypatch, seconds, expected):
     readings = [reading for duration in seconds for reading in (0, duration)]
     monkeypatch.setattr(program, "time", SimpleNamespace(monotonic=Mock(side_effect=readings)))
-    program._converge(passes := Mock())
+    program._converge(passes := Mock(), Baseline({}))
     assert passes.run_live.call_count == expected

@@ -15,12 +15,13 @@ from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
 from windlass_backups.names import MAX_MESSAGE_CHARACTERS, METADATA_LOST
-from windlass_backups.node import block_devices, footprint, plain_restore
+from windlass_backups.node import block_devices, plain_restore
 from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.wording import FREE_SPACE_ADVICE, mebibytes
+from windlass_hostlib.copying import footprint
 
 SYNC_SECONDS = 1800
 LARGER_CLAIM = "Expand the claim, or restore to a new one with a larger --size"

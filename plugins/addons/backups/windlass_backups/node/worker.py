@@ -34,7 +34,7 @@ class Worker:
         self._cache = state_dir / "cache"
         self._mirrors = state_dir / "mirrors"
         self._commands = Commands(node, state_dir / "commands")
-        self._backups = Backups(self._commands, self._mirrors)
+        self._backups = Backups(self._commands, self._mirrors, state_dir / "baselines")
         self._slots = {resource: asyncio.Semaphore(MAX_CONCURRENT) for resource in (BACKUPS, RESTORES)}
         self._seen: set[str] = set()
         self._running: set[Task] = set()

@@ -51,6 +51,17 @@ class Snapshot:
 
 
 @dataclass(frozen=True)
+class Parent:
+    """A snapshot from which a backup takes the content of the files that have the same path, size and mtime there.
+
+    `unread_files` is how many those are. With any other count, the backup fails.
+    """
+
+    id: str
+    unread_files: int
+
+
+@dataclass(frozen=True)
 class Listing:
     """The complete backups, oldest first, and the IDs of the snapshots that restic has skipped."""
 
@@ -95,23 +106,39 @@ class Repository:
             await self._run(Command(["key", "add", f"--new-password-file={anonymous_file(files, password)}"]))
 
     async def backup(
-        self, directory: Path, *, series: str, tags: Mapping[str, str], progress: Progress | None = None
+        self,
+        directory: Path,
+        *,
+        series: str,
+        tags: Mapping[str, str],
+        progress: Progress | None = None,
+        parent: Parent | None = None,
     ) -> Snapshot:
         """Upload a directory. Files that are unchanged since the last backup of the same `series` are not read."""
         run_tag = {RUN_TAG: secrets.token_hex(8)}
-        arguments = ["backup", "--json", f"--host={series}", _tag_option({**tags, **run_tag})]
+        arguments = _backup_arguments(series, {**tags, **run_tag})
         try:
             root = await asyncio.to_thread(describe_root, directory)
             has_files = await asyncio.to_thread(_has_files, directory)
         except OSError as error:
             raise failure("Incomplete", str(error)) from error
-        size = await self._upload(arguments, directory, progress) if has_files else EMPTY
+        size = EMPTY
+        if has_files:
+            summary = await self._upload(arguments, directory, progress, parent)
+            size = str(summary.get("total_bytes_processed", 0))
         receipt = _tag_option({RECEIPT_TAG: size, ROOT_TAG: root})
         await self._run(Command([*arguments, receipt, "/dev/null"]))
         stored = await self.snapshots(run_tag)
         if not stored:
             raise failure("Failed", "the new snapshot is not in the repository")
         return stored[0]
+
+    async def draft(
+        self, directory: Path, parent: Parent, *, series: str, tags: Mapping[str, str], progress: Progress
+    ) -> str:
+        """Upload a snapshot to serve as a parent, and return its ID. It has no receipt, so `prune` deletes it."""
+        summary = await self._upload(_backup_arguments(series, tags), directory, progress, parent)
+        return str(summary["snapshot_id"])
 
     async def restore(self, snapshot: Snapshot, directory: Path, *, progress: Progress | None = None) -> None:
         """Write a snapshot into an existing directory, and verify the contents of its files."""
@@ -189,7 +216,9 @@ class Repository:
         """Verify the repository's structure, and the contents of a random part of its data."""
         await self._run(Command(["check", "--read-data-subset=2%"]))
 
-    async def _upload(self, arguments: list[str], directory: Path, progress: Progress | None) -> str:
+    async def _upload(
+        self, arguments: list[str], directory: Path, progress: Progress | None, parent: Parent | None
+    ) -> dict[str, Any]:
         summary: dict[str, Any] = {}
 
         def read(line: bytes) -> None:
@@ -200,8 +229,12 @@ class Repository:
                 elif progress is not None and "total_bytes" in message:
                     progress(message.get("bytes_done", 0), message["total_bytes"])
 
-        await self._run(Command([*arguments, "."], directory, on_line=read))
-        return str(summary.get("total_bytes_processed", 0))
+        options = [f"--parent={parent.id}", "--ignore-inode"] if parent else []  # which ignores the ctime too
+        await self._run(Command([*arguments, *options, "."], directory, on_line=read))
+        unread_files = summary.get("files_unmodified")
+        if parent and unread_files != parent.unread_files:
+            raise failure("Failed", f"it has skipped {unread_files} files instead of {parent.unread_files}")
+        return summary
 
     async def _list(self, tags: Mapping[str, str]) -> list[Snapshot]:
         lines: list[bytes] = []
@@ -250,6 +283,10 @@ class Repository:
                     raise
             await asyncio.sleep(backoff.next_seconds() - 1)  # the first retry is immediate
             await run(self.url, self.secret, Command([cache, "unlock"]))
+
+
+def _backup_arguments(series: str, tags: Mapping[str, str]) -> list[str]:
+    return ["backup", "--json", f"--host={series}", _tag_option(tags)]
 
 
 def _reporter(snapshot: Snapshot, progress: Progress | None) -> Callable[[int], None] | None:

@@ -15,11 +15,12 @@ from windlass.plugin.node_workers import ClaimMount, holder_pod_spec
 from windlass.testing.clock import FakeClock
 from windlass_backups import names
 from windlass_backups.kinds.tasks import _percent_done
-from windlass_backups.node import backup, footprint
+from windlass_backups.node import backup
 from windlass_backups.node.access import TaskAuthorizer
 from windlass_backups.node.commands import MAX_ATTEMPTS, Commands
 from windlass_backups.node.task import Task, TaskError, WithdrawnError
 from windlass_backups.node.worker import Worker
+from windlass_hostlib.copying import footprint
 
 NODE = UserInfo("system:node:node1", groups=("system:nodes",))
 
@@ -82,12 +83,13 @@ async def test_task_is_withdrawn_after_repeated_denials():
     ("method", "pods", "source"),
     [("Snapshot", [APPLICATION], "volume"), ("Copy", [], "volume"), ("Copy", [APPLICATION], "mirror")],
 )
-async def test_only_a_volume_in_use_is_copied_first(monkeypatch, method, pods, source):
-    monkeypatch.setattr(backup, "_upload", AsyncMock(return_value="volume"))
+async def test_only_a_volume_in_use_is_copied_first(monkeypatch, tmp_path, method, pods, source):
+    monkeypatch.setattr(backup, "upload", AsyncMock(return_value="volume"))
     monkeypatch.setattr(backup.Backups, "_upload_mirror", AsyncMock(return_value="mirror"))
+    monkeypatch.setattr(backup, "series_of", lambda _: "series")
     task = task_on(node_with(HOLDER, *pods, mounted=[HOLDER]), method=method)
     task.node.client = SimpleNamespace(get=AsyncMock(return_value={}))
-    assert await backup.Backups(None, None).back_up(task, None) == source
+    assert await backup.Backups(None, None, tmp_path).back_up(task, SimpleNamespace(url="s3:x")) == source
 
 
 @pytest.mark.parametrize(

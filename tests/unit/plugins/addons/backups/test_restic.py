@@ -15,12 +15,12 @@ import pytest
 from tests.support.restic import PASSWORD, create_repository, describe_tree, fill
 from tests.support.waiting import eventually
 from windlass.plugin.hostfs import trees
-from windlass_backups.node import footprint
 from windlass_backups.restic import process
 from windlass_backups.restic import repository as module
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.locations import Location, parse_url
 from windlass_backups.restic.repository import Listing, Repository
+from windlass_hostlib.copying import footprint
 
 pytestmark = pytest.mark.restic
 

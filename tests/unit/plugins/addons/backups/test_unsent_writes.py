@@ -132,10 +132,10 @@ async def test_backup_is_stored_as_incomplete_if_files_are_unsent_before_or_afte
     metadata = {"name": "new", "namespace": "shop", "uid": "new"}
     task = Task(node, names.BACKUPS, {"metadata": metadata, "spec": {"claimName": "data"}, "status": status})
     (tmp_path / "new").mkdir()
-    monkeypatch.setattr(node_backup, "consistent_mirror", lambda *_, **__: nullcontext())
+    monkeypatch.setattr(node_backup, "consistent_mirror", lambda *_, **__: nullcontext(mirror.Mirrored(0)))
     repository = SimpleNamespace(url="s3:x", backup=AsyncMock(return_value=Snapshot("a" * 64, NOW, {})))
 
-    result = await node_backup.Backups(None, tmp_path).back_up(task, repository)
+    result = await node_backup.Backups(None, tmp_path, tmp_path / "baselines").back_up(task, repository)
 
     listed = tags.backup_of(Snapshot("a" * 64, NOW, repository.backup.call_args.kwargs["tags"]), "main")
     for found in ({"status": result}, listed):
@@ -152,13 +152,14 @@ async def test_backup_is_stored_as_incomplete_if_files_are_unsent_before_or_afte
     ],
 )
 async def test_failed_copy_names_the_server_only_if_that_is_the_cause(tmp_path, monkeypatch, is_remote, code, expected):
-    task = Mock(spec=Task, uid="new", status={"method": "Live"}, is_of_device=False)
+    task = Mock(spec=Task, uid="new", obj={}, status={"method": "Live"}, is_of_device=False)
     task.node = SimpleNamespace(clock=FakeClock(), eviction_thresholds=AsyncMock(return_value=(0, 0)))
     task.read_claim.return_value = {"spec": {"storageClassName": "files"}}
     monkeypatch.setattr(mirror, "_create", AsyncMock(side_effect=OSError(code, os.strerror(code))))
     monkeypatch.setattr(node_backup, "is_rclone_mount", lambda _: is_remote)
+    monkeypatch.setattr(node_backup, "series_of", lambda _: "series")
     with pytest.raises(WindlassError, match=expected):
-        await node_backup.Backups(None, tmp_path).back_up(task, None)
+        await node_backup.Backups(None, tmp_path, tmp_path).back_up(task, SimpleNamespace(url="s3:x"))
 
 
 def history(*phases):

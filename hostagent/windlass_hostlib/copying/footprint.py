@@ -47,15 +47,25 @@ def measure(directory: Path) -> Footprint:
         if key_of(found) in seen:
             continue  # another hard link
         seen.add(key_of(found))
-        blocks = (found.st_size + BLOCK_BYTES - 1) // BLOCK_BYTES
-        size = 0 if stat.S_ISLNK(found.st_mode) else blocks * BLOCK_BYTES
-        may_have_holes = stat.S_ISREG(found.st_mode) and found.st_blocks * trees.BLOCK + CHUNK_BYTES < size
-        full_bytes += size
-        sparse_bytes += min(size, _written_bytes(parent, name, found)) if may_have_holes else size
+        if not stat.S_ISLNK(found.st_mode):
+            full_bytes += in_blocks(found.st_size)
+            sparse_bytes += sparse_bytes_of(parent, name, found)
     return Footprint(full_bytes, sparse_bytes, len(seen))
 
 
-def _written_bytes(parent: int, name: str, found: os.stat_result) -> int:
+def in_blocks(size: int) -> int:
+    """Round a size up to whole blocks."""
+    return (size + BLOCK_BYTES - 1) // BLOCK_BYTES * BLOCK_BYTES
+
+
+def sparse_bytes_of(parent: int | None, name: str, found: os.stat_result) -> int:
+    """Return what a file or a directory occupies after a restore that keeps holes. Blocks. Raises OSError."""
+    size = in_blocks(found.st_size)
+    may_have_holes = stat.S_ISREG(found.st_mode) and found.st_blocks * trees.BLOCK + CHUNK_BYTES < size
+    return min(size, _written_bytes(parent, name, found)) if may_have_holes else size
+
+
+def _written_bytes(parent: int | None, name: str, found: os.stat_result) -> int:
     """Estimate what restic writes when it restores a sparse file."""
     with descriptor_of(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent) as pinned:
         if key_of(os.fstat(pinned)) != key_of(found):  # a pod that has just started may have put a device there

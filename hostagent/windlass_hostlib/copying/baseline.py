@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from windlass_hostlib.copying import footprint
-from windlass_hostlib.copying.passes import Inode, Listing
+from windlass_hostlib.copying.passes import Inode, Listing, OutdatedError
 
 UNSETTLED = -1
 SURVEY = "survey.json"
@@ -67,16 +67,24 @@ class Baseline:
         if not self._files:
             return set()
         omitted = ((place, key) for place, key in _places(listing) if listing.inodes[key].is_omitted)
-        return {key for place, key in omitted if place not in self._files or self._files[place].key != key}
+        return {key for place, key in omitted if not self._has(place, key)}
+
+    def _has(self, place: str, key: str) -> bool:
+        return place in self._files and self._files[place].key == key
 
     def advance(self, listing: Listing, store: Path, path: Path) -> Survey:
-        """Replace the file at `path` with the baseline of a final listing, and compare the two. Raises OSError."""
+        """Replace the file at `path` with the baseline of a final listing, and compare the two.
+
+        Raises OSError, and OutdatedError if an omitted file has moved.
+        """
         files = {}
         lookalikes = set()
         omitted = 0
         for place, key in _places(listing):
             inode = listing.inodes[key]
             if inode.is_omitted:
+                if not self._has(place, key):
+                    raise OutdatedError
                 files[place] = self._files[place]
                 omitted += 1
                 continue

@@ -98,6 +98,8 @@ class Passes:
         self._is_only_pass = False
         self._threads: Executor | None = None
         self.listing = Listing(key_of(self._root), {}, [])
+        self.inodes_read = 0
+        """How many the last pass has found new or changed."""
 
     def run_live(self) -> None:
         """Copy what has changed while the application runs, and free the space of deleted files."""
@@ -131,6 +133,7 @@ class Passes:
             raise OSError("the volume was unmounted")
 
     def _run(self) -> None:
+        self.inodes_read = 0
         listing = Listing(self.listing.root, {}, [])
         for parent, name, found in trees.walk(self._source):
             key = key_of(found)
@@ -160,6 +163,7 @@ class Passes:
 
     def _read(self, parent: int, name: str, key: str) -> Inode | None:
         """Read one entry. Return None if the running application has deleted or replaced it."""
+        self.inodes_read += 1
         started_ns = time.time_ns()
         try:
             with descriptor_of(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent) as pinned:

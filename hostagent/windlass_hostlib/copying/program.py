@@ -54,13 +54,14 @@ def _converge(passes: Passes, baseline: Baseline) -> None:
     previous_seconds = math.inf
     for _ in range(MAX_LIVE_PASSES):
         started = time.monotonic()
+        before = passes.listing
         passes.run_live()
-        moved = baseline.find_moved(passes.listing)
+        moved = baseline.find_moved(passes.listing) if passes.listing.entries != before.entries else None
         if moved:
             passes.require(moved)
             passes.run_live()
         seconds = time.monotonic() - started
-        if seconds < SHORT_PASS_SECONDS or seconds > previous_seconds * LEAST_GAIN:
+        if not passes.inodes_read or seconds < SHORT_PASS_SECONDS or seconds > previous_seconds * LEAST_GAIN:
             return
         previous_seconds = seconds
 
@@ -101,8 +102,6 @@ def _copy(source: str, store: Path, mirror: Path, spare_bytes: int, baseline_pat
         with ThreadPoolExecutor(min(MAX_THREADS, len(os.sched_getaffinity(0)))) as threads:
             passes.run_paused(threads)
     os.write(sys.stdout.fileno(), b"copied\n")
-    if baseline.find_moved(passes.listing):
-        raise OutdatedError
     if baseline_path:
         survey = baseline.advance(passes.listing, store, Path(baseline_path))
         (store / SURVEY).write_text(json.dumps(asdict(survey)))

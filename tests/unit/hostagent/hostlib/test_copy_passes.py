@@ -96,3 +96,10 @@ def test_live_passes_stop_when_they_are_short_or_get_no_shorter(monkeypatch, sec
     monkeypatch.setattr(program, "time", SimpleNamespace(monotonic=Mock(side_effect=readings)))
     program._converge(passes := Mock(), Baseline({}))
     assert passes.run_live.call_count == expected
+
+
+def test_live_passes_stop_after_one_that_finds_no_change(passes, monkeypatch):
+    monkeypatch.setattr(program, "time", SimpleNamespace(monotonic=Mock(side_effect=[0, 64, 0, 32])))
+    monkeypatch.setattr(Passes, "_unchanged", lambda self, key, _: self.listing.inodes.get(key))
+    program._converge(passes, Baseline({}))
+    assert program.time.monotonic.call_count == 4

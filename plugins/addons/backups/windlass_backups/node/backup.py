@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import os
+import secrets
 from collections import defaultdict
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -77,7 +78,7 @@ class Backups:
         """Copy and upload what has changed since the last backup. If that fails, start again with all files."""
         self._mirrors.mkdir(mode=0o700, parents=True, exist_ok=True)
         baselines = self._baselines_of(task, repository)
-        baseline = self._mirrors / f"{task.uid}.baseline"
+        baseline = self._mirrors / f"{secrets.token_hex(8)}.baseline"  # a cancelled call's threads may still run
         attempt = partial(self._copy_and_upload, task, repository, baseline, is_live=is_live)
         try:
             parent_id = await in_own_thread(baselines.lend, baseline)
@@ -89,7 +90,8 @@ class Backups:
                 log.info("last_backup_not_used", task=task.name, cause=str(error) or "files have just changed or moved")
                 await remove_mirrors(baseline)
                 result = await attempt("")
-            await in_own_thread(baselines.keep, baseline, result["snapshotID"])
+            with suppress(OSError):  # the backup is stored, and the next one only takes longer
+                await in_own_thread(baselines.keep, baseline, result["snapshotID"])
         finally:
             await remove_mirrors(baseline)
         return result

@@ -60,20 +60,28 @@ def order_of(record: Obj) -> Order:
     return record.get("time") or record["finished"] or math.inf, record["created"], record["uid"]
 
 
-def _measured(tables: Tables, record: Obj) -> Obj:
-    """Add the measurement of the pod's own node. What another node has sent for it does not count."""
-    own = (entry.data for entry in tables.get(Kind.MEASUREMENT, record["uid"]) if entry.part == record["node"])
-    return records.measured(record, next(own, {}))
+def _measured(tables: Tables, found: Sequence[Obj]) -> list[Obj]:
+    """Add the measurement of each pod's own node. What another node has sent for it does not count."""
+    measurements = tables.measurements([record["uid"] for record in found])
+    return [records.measured(record, measurements.get((record["uid"], record["node"]), {})) for record in found]
 
 
 def _stored(tables: Tables, uid: str) -> Obj | None:
     found = [entry.data for entry in tables.get(Kind.POD, uid) if entry.version < ERASED]
-    return _measured(tables, found[0]) if found else None
+    return found[0] if found else None
+
+
+def _find(tables: Tables, uid: str) -> Obj | None:
+    stored = _stored(tables, uid)
+    return _measured(tables, [stored])[0] if stored else None
 
 
 def _page(tables: Tables, selection: Selection, before: Position) -> tuple[list[Obj], Position | None]:
     rows = tables.records(selection.namespace, selection.indexed_terms, selection.since - SLACK_SECONDS, before)
-    found = [_measured(tables, row.entry.data) | {"time": row.entry.time} for row in rows if row.entry.version < ERASED]
+    entries = [row.entry for row in rows if row.entry.version < ERASED]
+    for entry in entries:
+        entry.data.update(time=entry.time, deleted=True)
+    found = list(filter(selection.matches, _measured(tables, [entry.data for entry in entries])))
     if len(rows) < PAGE:
         return found, None
     return found, (rows[-1].entry.time, rows[-1].seq)
@@ -84,8 +92,8 @@ def _completed(tables: Tables, described: Sequence[Obj]) -> list[Obj]:
     completed = []
     for record in described:
         stored = None if record["finished"] is None else _stored(tables, record["uid"])
-        completed.append(stored or _measured(tables, origins.attribute(tables, record)))
-    return completed
+        completed.append(stored or origins.attribute(tables, record))
+    return _measured(tables, completed)
 
 
 class Queries:
@@ -126,9 +134,8 @@ class Queries:
         before: Position | None = start, 2**62
         while before is not None:
             page, before = await self._database.run(_page, selection, before)
-            for stored in page:
-                record = stored | {"deleted": True}
-                if selection.matches(record) and not self._pod_of(record):
+            for record in page:
+                if not self._pod_of(record):
                     yield record
 
     async def every(self, selection: Selection) -> AsyncIterator[Obj]:
@@ -165,7 +172,7 @@ class Queries:
     async def find(self, uid: str, namespace: str, name: str) -> Obj | None:
         """Return the record of a pod in any namespace. The other arguments only help to find an existing one."""
         pod = self._pod_of({"uid": uid, "namespace": namespace, "name": name})
-        stored = await self._database.run(_stored, uid) if pod is None else None
+        stored = await self._database.run(_find, uid) if pod is None else None
         if stored:
             return stored | {"deleted": self._pod_of(stored) is None}
         if pod is None and not name:

@@ -199,10 +199,13 @@ def _outcome(pod: ObjView, *, has_ended: bool) -> Obj:
 
 def measured(record: Obj, measurement: Obj) -> Obj:
     """Return a record with what its node has measured. Pure."""
-    times = {"started": measurement.get("started") or record["started"]}
-    if record["finished"] is not None:
-        times["finished"] = measurement.get("finished") or record["finished"]
-    return record | times | {key: measurement.get(key) for key in ("cpuSeconds", "peakMemoryBytes")}
+    finished = record["finished"]
+    return record | {
+        "started": measurement.get("started") or record["started"],
+        "finished": None if finished is None else measurement.get("finished") or finished,
+        "cpuSeconds": measurement.get("cpuSeconds"),
+        "peakMemoryBytes": measurement.get("peakMemoryBytes"),
+    }
 
 
 def overlap_seconds(record: Obj, since: float, until: float) -> float:

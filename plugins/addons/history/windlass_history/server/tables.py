@@ -10,7 +10,7 @@ import sqlite3
 import uuid
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
-from itertools import chain
+from itertools import batched, chain
 from pathlib import Path
 from typing import NamedTuple
 
@@ -106,6 +106,17 @@ class Tables:
     def get(self, kind: Kind, uid: str) -> list[Entry]:
         """Return the entries of an object, by their `part`."""
         return [row.entry for row in self._rows("WHERE uid = ? AND kind = ? ORDER BY part", uid, kind)]
+
+    def measurements(self, uids: Sequence[str]) -> dict[tuple[str, str], Obj]:
+        """Return what has been measured of some pods, by their uid and the node that has sent it."""
+        found = {}
+        for some in batched(uids, PAGE, strict=False):
+            placeholders = ", ".join("?" * len(some))
+            # The plus keeps SQLite from scanning the index of the kind.
+            query = f"SELECT uid, part, data FROM entries WHERE +kind = ? AND uid IN ({placeholders})"  # noqa: S608
+            for uid, node, data in self._execute(query, (Kind.MEASUREMENT, *some)):
+                found[uid, node] = orjson.loads(data)
+        return found
 
     def of_kind(self, kind: Kind) -> list[Entry]:
         """Return all entries of a kind that has few."""

@@ -11,6 +11,7 @@ from windlass import UnavailableError
 from windlass.clock_record import RecordedClock
 from windlass.testing.clock import FakeClock
 from windlass_history.reports import as_csv
+from windlass_history.server import queries
 from windlass_history.server.database import Database
 from windlass_history.server.maintenance import DAY, Maintenance
 from windlass_history.server.recorder import _AfterCommit
@@ -139,3 +140,19 @@ async def test_the_origin_of_a_failed_write_is_not_recorded():
         async with _AfterCommit(lambda: recorded.append("failed")):
             raise UnavailableError("the store is down")
     assert recorded == ["stored"]
+
+
+async def test_a_page_takes_two_queries_and_has_only_each_pods_own_measurement(database):
+    entries = []
+    for number in range(100):
+        pod = record("shop", number)
+        pod.data.update(uid=pod.uid, namespace="shop", namespaceUid="", node="own", created=0, started=1, finished=2)
+        entries.append(pod)
+        for node, seconds in (("other", -1), ("own", number)):
+            entries.append(Entry(Kind.MEASUREMENT, pod.uid, node, 1, "shop", number, {"cpuSeconds": seconds}))
+    await database.run(Tables.put, entries)
+    statements = []
+    database._connected().set_trace_callback(statements.append)
+    page, _ = await database.run(queries._page, queries.Selection(), NEWEST)
+    assert [found["cpuSeconds"] for found in reversed(page)] == list(range(100))
+    assert sum(statement.startswith("SELECT") for statement in statements) == 2

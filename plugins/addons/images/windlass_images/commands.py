@@ -1,5 +1,6 @@
 """`windlass images push|delete`."""
 
+import os
 import tarfile
 import tempfile
 from collections.abc import Collection, Sequence
@@ -14,8 +15,8 @@ from windlass.client import Client, HttpRequest
 from windlass.commands import Connection, plugin_options
 from windlass_images.architectures import node_architectures, platform_warning
 from windlass_images.building.bases import Bases, archive_path
-from windlass_images.building.cache import Cache, default_directory
-from windlass_images.image import Image
+from windlass_images.building.cache import Cache, Entry, default_directory
+from windlass_images.image import Image, digest_of
 from windlass_images.imported.deleting import delete_import
 from windlass_images.imported.storing import store_archive
 from windlass_images.options import namespace_option, reference_for
@@ -41,17 +42,31 @@ def _read_image(source: str, machine: str) -> tuple[Image, Sequence[str]]:
     if path is None:
         config, *layers = bases.from_docker(source, machine).blobs
         return Image.of(config, layers), [source]
+    if not (path / "oci-layout").is_file() and not path.is_file():
+        raise ConfigError(f"{source} is neither an archive nor a directory with an OCI layout")
+    key = ["pushed", *_version_of(path), machine, os.uname().machine]
+    entry = bases.cache.load(key) or bases.cache.save(key, _copy_image(bases, source, path, machine))
+    config, *layers = entry.blobs
+    return Image.of(config, layers), entry.facts["names"]
+
+
+def _version_of(path: Path) -> list[object]:
+    """Return what changes with an archive or a layout. A layout's index names all else by digest."""
+    if path.is_dir():
+        return [digest_of((path / "index.json").read_bytes()), *sorted(blob.name for blob in path.glob("blobs/*/*"))]
+    status = path.stat()
+    return [str(path), status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns]
+
+
+def _copy_image(bases: Bases, source: str, path: Path, machine: str) -> Entry:
     with tempfile.TemporaryDirectory(prefix=".", dir=bases.cache.directory) as scratch:
-        if (path / "oci-layout").is_file():
+        if path.is_dir():
             path = _pack_layout(path, Path(scratch, "layout.tar"))
-        elif not path.is_file():
-            raise ConfigError(f"{source} is neither an archive nor a directory with an OCI layout")
         with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, machine=machine, scratch=Path(scratch)) as archive:
             images = archive.images(accept_mislabelled=not machine)
             if len(images) > 1:
                 raise ConfigError(f"{source} has {len(images)} images; save the one to push by itself")
-            config, *layers = bases.copy(archive, images[0]).blobs
-    return Image.of(config, layers), images[0].names
+            return Entry(bases.copy(archive, images[0]).blobs, {"names": images[0].names})
 
 
 def _for_architectures(source: str, image: Image, names: Sequence[str], architectures: Collection[str]) -> list[Image]:

@@ -36,6 +36,15 @@ CASES = {
         f"{HEAVY} structlog prometheus_client marshmallow windlass.plugin.loading.manager",
     ),
     "describe": ("import windlass_cli.commands.describe", f"{HEAVY} asyncio marshmallow"),
+    "images push": (
+        "import windlass_cluster.commands.images_group, windlass_images.commands",
+        f"{HEAVY} windlass_cluster.cluster",
+    ),
+    "volumes backup": (
+        "from windlass_backups.commands.group import volumes; volumes.get_command(None, 'backup')",
+        f"{HEAVY} marshmallow windlass_backups.commands.restore_cluster",
+    ),
+    "backup": ("import windlass_cluster.commands.backup", "aiohttp windlass_cluster.restoring.from_file"),
     "command": ("import windlass.cli.main", HEAVY),
 }
 

@@ -35,15 +35,15 @@ COMMANDS = [
     _command("demote", "growth:demote", "Turn this control plane into a worker."),
     _command("remove", "ensemble:remove", "Remove a machine from the cluster."),
     _command("token", "token:token", "Manage tokens for joining and for calling the API."),
-    _command("images", "images:images", "Build, push, import and list images."),
+    _command("images", "images_group:images", "Build, push, import and list images."),
     _command("service", "service:service", "Run the cluster or node as a systemd service."),
     _command("config", "config:config", "Inspect the configuration."),
     _command("host", "host:host", "Simulate failures of the hosts of `up --nodes N`."),
     _command("backup", "backup:backup", "Write a snapshot of the cluster to a file."),
-    _command("restore", "backup:restore", "Restore a backup."),
+    _command("restore", "restore:restore", "Restore a backup."),
     _command("recover", "ensemble:recover", "Continue after losing most control planes."),
     _command("rotate-ca", "rotate_ca:rotate_ca", "Replace the CA and all keys while the cluster runs."),
     _command("encrypt-secrets", "encryption:encrypt_secrets", "Encrypt the Secrets in an existing SQLite store."),
-    _command("reset-identity", "backup:reset_identity", "Let the cluster switch to another CA or token key."),
+    _command("reset-identity", "restore:reset_identity", "Let the cluster switch to another CA or token key."),
 ]
 """In the order of `windlass --help`."""

@@ -15,12 +15,11 @@ from windlass.cli.alignment import align_rows
 from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import COMMANDS
 from windlass.cli.options import data_dir_option
-from windlass.cli.own_commands import resolve
 from windlass.errors import ConfigError, NotFoundError, WindlassError
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands import images_group
 from windlass_cluster.images.platforms import choose_targets
 from windlass_cluster.images.upload import ImagesError, images_path, send_archive
 
@@ -38,28 +37,6 @@ node_option = click.option(
     metavar="NAME",
     help="Limit the command to this node. Repeatable.  [default: all nodes]",
 )
-
-
-class ExtensibleGroup(click.Group):
-    """A group that also has the commands that plugins register as `GROUP NAME`."""
-
-    def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the names of all subcommands."""
-        prefix = f"{self.name} "
-        registered = ctx.meta[COMMANDS].enabled() if COMMANDS in ctx.meta else ()
-        return sorted({*self.commands, *(name.removeprefix(prefix) for name in registered if name.startswith(prefix))})
-
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Find a subcommand. The group's own come first."""
-        if cmd_name in self.commands or COMMANDS not in ctx.meta:
-            return self.commands.get(cmd_name)
-        found = ctx.meta[COMMANDS].get(f"{self.name} {cmd_name}")
-        return resolve(found) if found else None
-
-
-@click.group(cls=ExtensibleGroup)
-def images() -> None:
-    """Build, push, import and list images."""
 
 
 def _connect(data_dir: DataDir) -> tuple[str, ssl.SSLContext]:
@@ -89,7 +66,7 @@ def _chosen_nodes(server: str, context: ssl.SSLContext, nodes: Sequence[str]) ->
     return {name: known[name] for name in nodes} or known
 
 
-@images.command("import")
+@click.command("import")
 @click.argument("archive", type=click.Path(path_type=Path, exists=True, dir_okay=False, readable=True))
 @node_option
 @data_dir_option
@@ -131,7 +108,7 @@ def _store_in_cluster(archive: Path, data_dir: DataDir) -> str:
     """Run `images push --imported`, which belongs to an add-on. Return why the cluster has no copy, or ''."""
     ctx = click.get_current_context()
     try:
-        push = images.get_command(ctx, "push")  # it raises if the configuration blocks the command
+        push = images_group.images.get_command(ctx, "push")  # it raises if the configuration blocks the command
         if push is None or all(parameter.name != "imported" for parameter in push.params):
             return "the plugin windlass-images is not loaded"
         ctx.invoke(push, source=str(archive), imported=True, data_dir=data_dir, kubeconfig=data_dir.kubeconfig("admin"))
@@ -178,7 +155,7 @@ def rows_of(node: str, items: Sequence[dict[str, Any]]) -> list[tuple[str, str, 
     ]
 
 
-@images.command("list")
+@click.command("list")
 @node_option
 @click.option("--pushed", is_flag=True, help="List the images that were pushed to a namespace instead.")
 @click.option("--imported", is_flag=True, help="List the imported images, with the cluster's copies.")

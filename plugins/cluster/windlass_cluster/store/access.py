@@ -84,11 +84,18 @@ class StoreAccess:
             if code != 0:
                 raise ConfigError(f"the API server at {server} is running; run `{STOP}` on every control plane first")
 
-    def run(self, work: Callable[[Store], Awaitable[T]], *, verify: bool = True) -> T:
-        """Open the store as the API server does, and call `work`. Without `verify`, a damaged file is opened too."""
+    def load_plugins(self) -> PluginManager:
+        """Load the plugins as the API server does. Raises PluginError and ConfigError."""
         plugins = PluginManager(load_config(self.config).plugins)
         plugins.load()
         plugins.check()
+        return plugins
+
+    def run(
+        self, work: Callable[[Store], Awaitable[T]], *, verify: bool = True, plugins: PluginManager | None = None
+    ) -> T:
+        """Open the store as the API server does, and call `work`. Without `verify`, a damaged file is opened too."""
+        plugins = plugins or self.load_plugins()
         # More than one worker: the API server commits to the same file.
         settings = {"url": self.url, "data_dir": str(self.data_dir.root), "workers": 2}
         scheme = self.url.partition("://")[0]

@@ -55,7 +55,7 @@ class Baseline:
         """Read a baseline. One that is missing or damaged is empty."""
         try:
             return cls({place: Stored._make(fields) for place, fields in json.loads(path.read_bytes()).items()})
-        except FileNotFoundError, ValueError:
+        except OSError, ValueError:
             return cls({})
 
     def settled_ctimes(self) -> dict[str, int]:

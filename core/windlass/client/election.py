@@ -155,7 +155,9 @@ class LeaderElector:
     async def _try_acquire(self) -> Obj | None:
         """Acquire the Lease if it is free. Return None if another candidate holds it or acquires it first."""
         try:
-            lease = await self._client.get(LEASES, self._name, self._namespace)
+            # The cache also responds while the store elects a leader of its own, so the wait starts with the holder's
+            # last renewal, and not after that election. A write that is based on an outdated Lease fails.
+            lease = await self._client.get(LEASES, self._name, self._namespace, resource_version="0")
         except NotFoundError:
             return await self._create()
         if _is_extended(lease) and not self._is_abandoned(lease["spec"]):

@@ -5,6 +5,7 @@ import pytest
 
 from windlass.client.client import Client
 from windlass.client.election import ElectionTiming, LeaderElector, offer_to
+from windlass.errors import UnavailableError
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/manager"
 
@@ -105,6 +106,27 @@ async def test_a_silent_leader_is_replaced_in_a_new_term_and_notices(api, candid
     assert not second.running
     await clock.advance(20)
     assert second.fences == [2]
+
+
+async def test_the_wait_for_a_dead_leader_includes_an_outage_of_the_store(api, candidate, clock, background):
+    """The leader's machine also had the store's leader."""
+    work = Work()
+    spec = {"holderIdentity": "dead", "leaseDurationSeconds": 15, "leaseTransitions": 0}
+    api.put(LEASE.rpartition("/")[0], {"metadata": {"name": "manager", "namespace": "kube-system"}, "spec": spec})
+    respond = api.request
+    restored_at = clock.monotonic() + 14
+
+    async def request(sent):
+        if clock.monotonic() < restored_at and ("resourceVersion", "0") not in sent.params:
+            raise UnavailableError("no quorum")
+        return await respond(sent)
+
+    api.request = request
+    background(candidate("b").run(work))
+    await clock.advance(14)
+    assert not work.running
+    await clock.advance(4)
+    assert work.fences == [1]
 
 
 async def test_a_label_on_the_lease_does_not_end_the_term(api, candidate, clock, background):

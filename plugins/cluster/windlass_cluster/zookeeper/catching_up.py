@@ -23,6 +23,8 @@ MAX_LOGGED_BYTES = 16_000_000
 ELECTION_SECONDS = 30
 SOCKET_TABLES = ("/proc/net/tcp", "/proc/net/tcp6")
 ESTABLISHED = "01"
+LISTENING = "0A"
+MAX_LONE_SECONDS = 10
 
 
 def limit_for(directory: Path) -> int:
@@ -65,6 +67,32 @@ class CopyLimit:
         return True
 
 
+class LoneLeader:
+    """Notices that this member has won an election, but no follower connects.
+
+    A follower that is too early starts another election, which it cannot finish with only a leader's vote. That leader
+    waits for the whole copy limit. With one of three machines down, the API would be too.
+    """
+
+    def __init__(self) -> None:
+        self._since: float | None = None
+
+    def must_restart(self, view: View, own: Member, now: float) -> bool:
+        """Return whether the JVM must restart, to join the new election."""
+        if not (view.is_electing and _awaits_followers(own)):
+            self._since = None
+            return False
+        if self._since is None:
+            self._since = now
+        return now - self._since >= MAX_LONE_SECONDS
+
+
+def _awaits_followers(member: Member) -> bool:
+    """Only a leader listens on the port for replication."""
+    port = member.port + 1
+    return port in _ports(LISTENING) and port not in _ports(ESTABLISHED)
+
+
 class Stage(Enum):
     """What a member that does not serve yet is doing."""
 
@@ -75,14 +103,20 @@ class Stage(Enum):
 
 def stage_of(members: Iterable[Member]) -> Stage:
     """Return the stage of this machine's member, by its connections. ZooKeeper reports none until it serves."""
-    connected: set[int] = set()
-    for table in SOCKET_TABLES:
-        for line in read_or_empty(table).splitlines()[1:]:
-            _, local, remote, state, *_ = line.split()
-            if state == ESTABLISHED:
-                connected.update(int(end.rpartition(":")[2], 16) for end in (local, remote))
+    connected = _ports(ESTABLISHED)
     # After its client port, a member has the port for replication, and then the one for elections.
     ports = {member.port for member in members}
     if any(port + 1 in connected for port in ports):
         return Stage.COPYING
     return Stage.ELECTING if any(port + 2 in connected for port in ports) else Stage.ALONE
+
+
+def _ports(wanted_state: str) -> set[int]:
+    """Return the ports at both ends of this machine's TCP sockets in a state."""
+    ports: set[int] = set()
+    for table in SOCKET_TABLES:
+        for line in read_or_empty(table).splitlines()[1:]:
+            _, local, remote, state, *_ = line.split()
+            if state == wanted_state:
+                ports.update(int(end.rpartition(":")[2], 16) for end in (local, remote))
+    return ports

@@ -53,6 +53,8 @@ JVM_OPTIONS = (
     "-XX:+DisableAttachMechanism",
     # Members are known by address. A reverse lookup could wait for a DNS server that is down.
     "-Djdk.net.hosts.file=/dev/null",
+    # A follower tries five times to reach a new leader. By default, it gives up on a busy one after half a second.
+    "-Dzookeeper.leaderConnectDelayDuringRetryMs=500",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
     "-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd'T'HH:mm:ss.SSSXXX",

@@ -24,7 +24,7 @@ from windlass.serving import handover
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper import jvm
-from windlass_cluster.zookeeper.catching_up import CopyLimit
+from windlass_cluster.zookeeper.catching_up import CopyLimit, LoneLeader
 from windlass_cluster.zookeeper.log_space import reserve_log_space
 from windlass_cluster.zookeeper.member_dir import KEY_STORE, MemberDir
 from windlass_cluster.zookeeper.membership import reconcile
@@ -45,6 +45,7 @@ class Keeper:
         self._jvm: subprocess.Popen[bytes] | None = None
         self._silence = Silence()
         self._copy_limit = CopyLimit()
+        self._lone_leader = LoneLeader()
         self._no_quorum_since: float | None = None
         self._responses = 0
         self._modes: dict[str, str] = {}
@@ -109,6 +110,10 @@ class Keeper:
             self._no_quorum_since = now
         if self._copy_limit.raise_if_missed(view, now):
             log.warning("election_timed_out", next_limit_seconds=self._copy_limit.seconds)
+            self._stop()
+            return
+        if self._lone_leader.must_restart(view, own, now):
+            log.warning("no_follower_connected")
             self._stop()
             return
         is_stopped = False

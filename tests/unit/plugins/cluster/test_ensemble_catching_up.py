@@ -7,7 +7,7 @@ import pytest
 from tests.unit.plugins.cluster.test_ensemble_member import CLUSTER, OWN, PAIR, PEER, member_dir  # noqa: F401
 from windlass_cluster.lifecycle import zookeeper
 from windlass_cluster.zookeeper import catching_up, keeper
-from windlass_cluster.zookeeper.catching_up import CopyLimit, limit_for
+from windlass_cluster.zookeeper.catching_up import CopyLimit, LoneLeader, limit_for
 from windlass_cluster.zookeeper.plan import Mode, View
 from windlass_cluster.zookeeper.roster import Role
 
@@ -59,6 +59,25 @@ def test_only_the_time_in_which_a_majority_waits_counts(modes):
     stalled = view(WAITING, WAITING, WAITING)
     views = [stalled, view(*modes), view(*modes), stalled, stalled]
     assert [limit.raise_if_missed(one, 100 * step) for step, one in enumerate(views)] == [False] * 4 + [True]
+
+
+@pytest.mark.parametrize(
+    ("states", "peer", "restarts"),
+    [
+        (["0A"], WAITING, True),
+        (["0A", "01"], WAITING, False),  # the follower copies the data
+        ([], WAITING, False),  # it does not lead
+        (["0A"], Mode.UNREACHABLE, False),  # no election could succeed
+    ],
+)
+def test_a_leader_to_which_no_follower_connects_is_restarted(tmp_path, monkeypatch, states, peer, restarts):
+    lines = [f" 0: 0100007F:{OWN.port + 1:04X} 00000000:0000 {state} 0:0" for state in states]
+    (tmp_path / "tcp").write_text("\n".join(["heading", *lines]))
+    monkeypatch.setattr(catching_up, "SOCKET_TABLES", [tmp_path / "tcp"])
+    lone = LoneLeader()
+    stalled = view(WAITING, peer, Mode.UNREACHABLE)
+    views = [stalled, view(Mode.LEADER, Mode.FOLLOWER), stalled, stalled, stalled]
+    assert [lone.must_restart(one, OWN, 6 * step) for step, one in enumerate(views)] == [False] * 4 + [restarts]
 
 
 @pytest.mark.parametrize(

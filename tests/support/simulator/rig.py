@@ -104,14 +104,18 @@ class Rig:
             node = nodes[machine.name]
             expect(node["status"]["nodeInfo"]["bootID"] == machine.boot_id, f"{machine.name} has not reported its boot")
             expect(is_condition_true(node["status"]["conditions"], "Ready"), f"{machine.name} is not Ready")
+        ensemble = self._ensemble()
+        expect(ensemble["toleratedFailures"] == 1, f"ZooKeeper is {ensemble}")
 
     def gather_leaders(self):
         """Move the leading manager to the machine of ZooKeeper's leader, and return that machine."""
-        status = json.loads(self.operator.windlass("status", "-o", "json", check=False))
-        leader = self.world.machines[status["zookeeper"]["leader"]]
+        leader = self.world.machines[self._ensemble()["leader"]]
         while (manager := retry(self._leading_manager)) is not leader:
             manager.windlass("restart", "manager")
         return leader
+
+    def _ensemble(self):
+        return json.loads(self.operator.windlass("status", "-o", "json", check=False))["zookeeper"]
 
     def _leading_manager(self):
         holder = get(self.operator, MANAGER_LEASE)["spec"].get("holderIdentity")

@@ -54,14 +54,14 @@ def _validate_deadline(new: int | None, old: int | None, path: str) -> list[Fiel
 
 
 def _validate_tolerations(new: Sequence[ObjView], old: Sequence[ObjView], path: str) -> list[FieldError]:
-    kept = [_without_seconds(toleration) for toleration in new]
+    kept = {_without_seconds(toleration) for toleration in new}
     if all(_without_seconds(toleration) in kept for toleration in old):
         return []
     return [forbidden(path, "existing toleration can not be modified except its tolerationSeconds")]
 
 
-def _without_seconds(toleration: ObjView) -> dict[str, Any]:
-    return {key: value for key, value in toleration.items() if key != "tolerationSeconds"}
+def _without_seconds(toleration: ObjView) -> frozenset[tuple[str, str]]:
+    return frozenset((key, value) for key, value in toleration.items() if key != "tolerationSeconds")
 
 
 def _validate_gates(new: ObjView, old: ObjView, path: str) -> list[FieldError]:

@@ -82,11 +82,15 @@ def _keep_host_ports(spec: Obj, stored: Obj) -> None:
     """Keep the host ports that Windlass used to add to `hostNetwork` templates. Losing them would restart the pods."""
     if not (spec.get("hostNetwork") and stored.get("hostNetwork")):
         return
-    known = {container.get("name"): container.get("ports") or () for container in all_containers(stored)}
+    known = {
+        (container.get("name"), frozenset(port.items()))
+        for container in all_containers(stored)
+        for port in container.get("ports") or ()
+    }
     for container in all_containers(spec):
         for port in container.get("ports") or ():
             filled = {"hostPort": port.get("containerPort"), **port}
-            if filled in known.get(container.get("name"), ()):
+            if (container.get("name"), frozenset(filled.items())) in known:
                 port.update(filled)
 
 

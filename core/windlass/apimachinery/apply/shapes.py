@@ -19,7 +19,6 @@ from typing import Any, NamedTuple, Protocol
 from windlass.apimachinery.apply.fieldset import LEAF, SELF, FieldSet, is_member
 from windlass.apimachinery.apply.steps import FIELD, key_step, step_text, value_step
 from windlass.apimachinery.report import MAX_FINDINGS
-from windlass.caches import BoundedDict
 
 
 class Shape(Protocol):
@@ -56,8 +55,6 @@ class Comparison(NamedTuple):
     removed: FieldSet | None
 
 
-_KNOWN_STEPS_BYTES = 1 << 20
-_PLAIN_KEYS = frozenset({str, int})
 _ABSENT: Any = object()
 WHOLE = Comparison(LEAF, None)
 SAME = Comparison(None, None)
@@ -260,31 +257,16 @@ class ItemsShape:
 
     def __init__(self, keys: Mapping[str, Any], item: Typed) -> None:
         """Take the names of the keys with their defaults (None: no default)."""
-        self.names = tuple(sorted(keys))
-        self._defaults = tuple(keys[name] for name in self.names)
+        self._defaults = sorted(keys.items())
         self.item = item
-        self._known: BoundedDict[tuple[Any, ...], str] = BoundedDict(_KNOWN_STEPS_BYTES)
 
-    def keys_of(self, item: Any) -> tuple[Any, ...]:
-        """Return the values of an item's keys; null for one that is absent and has no default."""
-        if type(item) is not dict:
-            return (item,)
-        if len(self.names) == 1:
-            return (item.get(self.names[0], self._defaults[0]),)
-        return tuple([item.get(name, default) for name, default in zip(self.names, self._defaults, strict=True)])
+    def keys_of(self, item: Any) -> dict[str, Any]:
+        """Return the keys of an item that is an object; null for one that is absent and has no default."""
+        return {name: item.get(name, default) for name, default in self._defaults}
 
     def step_to(self, item: Any) -> str:
         """Return the step to an item."""
-        if type(item) is not dict:
-            return value_step(item)
-        keys = self.keys_of(item)
-        if not _PLAIN_KEYS.issuperset(map(type, keys)):
-            return key_step(self.names, keys)  # not cached: True equals 1, and lists are not hashable
-        known = self._known.get(keys)
-        if known is None:
-            known = key_step(self.names, keys)
-            self._known.put(keys, known, 2 * len(known))
-        return known
+        return key_step(self.keys_of(item)) if type(item) is dict else value_step(item)
 
     def extract(self, value: Any, *, added: bool) -> FieldSet | None:
         """Return the node of a value: each item counts as a field beside its own fields."""
@@ -304,7 +286,7 @@ class ItemsShape:
         if len(old) == len(new):
             # Nearly every update: the same items in the same order, and most of them equal.
             pairs = [(before, after) for before, after in zip(old, new, strict=True) if before != after]
-            if all(self.keys_of(before) == self.keys_of(after) for before, after in pairs):
+            if all(self.step_to(before) == self.step_to(after) for before, after in pairs):
                 return self._compare_pairs(pairs)
         changed: FieldSet = {}
         removed: FieldSet = {}
@@ -362,7 +344,9 @@ class ItemsShape:
 
     def _item_node(self, item: Any, *, added: bool) -> FieldSet:
         node = extract(self.item, item, added=added)
-        return {SELF: LEAF, **node} if node else LEAF
+        if not node:
+            return LEAF
+        return node if SELF in node else {SELF: LEAF, **node}
 
     def _by_step(self, items: list[Any]) -> dict[str, list[Any]]:
         found: dict[str, list[Any]] = {}

@@ -1,7 +1,6 @@
 """Path elements, in their `FieldsV1` form and in readable form."""
 
 import json
-from collections.abc import Sequence
 from typing import Any
 
 import orjson
@@ -11,9 +10,9 @@ KEY = "k:"
 VALUE = "v:"
 
 
-def key_step(names: Sequence[str], values: Sequence[Any]) -> str:
-    """Return the step to the item of a list whose keys (sorted by name) have these values."""
-    return KEY + orjson.dumps(dict(zip(names, values, strict=True))).decode()
+def key_step(keys: dict[str, Any]) -> str:
+    """Return the step to the item of a list that has these keys, which are sorted by name."""
+    return KEY + orjson.dumps(keys).decode()
 
 
 def value_step(value: Any) -> str:

@@ -113,8 +113,8 @@ def _unmergeable(shape: Typed, value: Any, path: str) -> Iterator[str]:
         yield f"may not mutate atomic arrays, maps or structs: {path} (use a JSONPatch)"
     elif isinstance(value, list) and isinstance(shape, ItemsShape):
         for index, item in enumerate(value):
-            if all(key is None for key in shape.keys_of(item)):
-                yield f"{path}[{index}]: set {' and '.join(shape.names)} to identify the item"
+            if isinstance(item, dict) and all(key is None for key in shape.keys_of(item).values()):
+                yield f"{path}[{index}]: set {' and '.join(shape.keys_of(item))} to identify the item"
             yield from _unmergeable(shape.item, item, f"{path}[{index}]")
     elif isinstance(value, dict) and isinstance(shape, FieldsShape):
         for name, item in value.items():

@@ -9,6 +9,7 @@ from typing import Any
 
 import uvicorn
 
+from windlass.apiserver.options import KEEP_ALIVE_SECONDS
 from windlass.serving.http import PeerCertificateProtocol, websocket_protocol
 from windlass.serving.server import LimitedServer
 from windlass.serving.websocket import SETTINGS
@@ -33,6 +34,7 @@ async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[
         log_config=None,
         access_log=False,
         server_header=False,
+        timeout_keep_alive=KEEP_ALIVE_SECONDS,
         ssl_certfile=str(pki / "apiserver.crt"),
         ssl_keyfile=str(pki / "apiserver.key"),
         ssl_ca_certs=str(pki / "ca.crt"),

@@ -3,6 +3,7 @@
 It imports Windlass only when a test requests a cluster, so other tests are not slowed down. See docs/extend/testing.md.
 """
 
+import gc
 import logging
 import sys
 from collections.abc import Callable, Generator, Iterator, Sequence
@@ -29,7 +30,7 @@ _STARTED = pytest.StashKey["list[InProcessCluster]"]()
 
 
 class _Unrewritten:
-    """Imports Windlass' modules without assertion rewriting, except for the test kit.
+    """Imports Windlass' modules without assertion rewriting, except for the conformance suites and fakes.
 
     pytest rewrites every module of a distribution that has a pytest plugin. Recompiling all of Windlass would take
     longer than the rest of a short run.
@@ -42,8 +43,9 @@ class _Unrewritten:
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
         """See `importlib.abc.MetaPathFinder`."""
-        is_product = name.partition(".")[0] in self._packages and not name.startswith("windlass.testing")
-        return PathFinder.find_spec(name, path) if is_product else None
+        is_own = name.partition(".")[0] in self._packages
+        has_assertions = name.startswith("windlass.testing") and not name.startswith("windlass.testing.cluster")
+        return PathFinder.find_spec(name, path) if is_own and not has_assertions else None
 
 
 class _Loggers(dict[str, Any]):
@@ -77,6 +79,18 @@ def pytest_collection_finish(session: pytest.Session) -> None:
             from windlass.testing.cluster.parts import import_parts  # noqa: PLC0415
 
             import_parts()
+            _freeze_imports()
+
+
+def _freeze_imports() -> None:
+    """Exempt the imported modules from garbage collection, which would traverse them five times in a short run."""
+    from windlass_pytest.client_libraries import ADAPTERS  # noqa: PLC0415 - see the module's docstring
+
+    gc.freeze()
+    if ADAPTERS.keys() & sys.modules.keys():
+        # The adapters would not find a frozen client, and it would keep its server. This leaves every object in the
+        # oldest generation, which only full collections traverse.
+        gc.unfreeze()
 
 
 def _marked_options(request: pytest.FixtureRequest) -> dict[str, Any]:

@@ -282,10 +282,12 @@ REWRITTEN = """
 import pytest
 pytest.register_assert_rewrite("windlass", "windlass_hostagent")  # as pytest does itself where Windlass is not editable
 import windlass.client.informer, windlass_hostagent.pods.context, windlass.testing.conformance.network
+import windlass.testing.cluster
 
 def test_only_the_kit():
     modules = (windlass.client.informer, windlass_hostagent.pods.context, windlass.testing.conformance.network)
     assert [hasattr(module, "@pytest_ar") for module in modules] == [False, False, True]
+    assert not hasattr(windlass.testing.cluster, "@pytest_ar")
 """
 
 

@@ -21,7 +21,7 @@ PARTS ?= test-repetitions test-upgrades test-automation test-apps test-simulatio
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
-.PHONY: test-postgres
+.PHONY: test-postgres test-stalls
 .PHONY: test-automation test-apps test-simulation test-sequences test-replicated-files test-accidents test-release-sequences test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
@@ -80,6 +80,10 @@ test-e2e: setup-long
 
 test-costs: setup-long
 	$(PARALLEL_PYTEST) -p tests.levels.measure tests/unit tests/meta
+
+test-stalls: setup-long
+	rm -f build/stalls.jsonl
+	WINDLASS_STALLS=build/stalls.jsonl $(PARALLEL_PYTEST) tests/integration tests/e2e
 
 # Here, each command starts its own interpreter, as it does for users.
 test-repetitions: setup-long

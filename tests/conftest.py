@@ -24,6 +24,8 @@ from tests.support.needs import KERNEL, NEEDS, lacks_for, lacks_private_network,
 from tests.support.preloading import fork_server  # noqa: E402
 from tests.support.sizes import examples  # noqa: E402
 
+pytest_plugins = ["tests.support.stalls.plugin"] if os.environ.get("WINDLASS_STALLS") else []
+
 # How long an example takes says how busy the machine is, not whether the code is right.
 settings.register_profile(
     "windlass",

@@ -1,4 +1,7 @@
-"""The fork server's client. Every interpreter of a test loads it, so it imports as little as possible."""
+"""The fork server's client, and the start of the stall recorder.
+
+Every interpreter of a test loads it, so it imports as little as possible.
+"""
 
 import _signal
 import marshal
@@ -9,6 +12,9 @@ NAMESPACES = ("net", "uts", "ipc", "pid", "mnt")
 STREAMS = (0, 1, 2)
 SERVERS = frozenset({"apiserver", "manager", "hostagent", "ingress", "--foreground"})
 """Their parents depend on their process IDs."""
+SERVER_MODULES = frozenset(
+    {"windlass_cluster.processes.template", "windlass.cli.single_process", "windlass.testing.cluster"}
+)
 FORWARDED_SIGNALS = (_signal.SIGINT, _signal.SIGTERM, _signal.SIGHUP)
 PRIVILEGES = (b"Uid", b"Gid", b"Groups", b"Cap", b"NoNewPrivs", b"Seccomp")
 READ_AT_START = ("PYTHON", "LANG", "LC_", "SSL_", "TZ", "LD_")
@@ -106,5 +112,16 @@ def _delegate():
     connection.close()
 
 
+def _record_stalls():
+    """Time a server's callbacks. A command's event loop keeps no one waiting."""
+    if SERVERS.intersection(_arguments() or ()) or SERVER_MODULES.intersection(sys.orig_argv):
+        import runpy
+
+        recorder = runpy.run_path(f"{os.path.dirname(__file__)}/../../stalls/recorder.py")
+        recorder["install"](os.environ["WINDLASS_STALLS"])
+
+
+if "WINDLASS_STALLS" in os.environ:
+    _record_stalls()
 if "TEST_FORK_SERVER" in os.environ:
     _delegate()

@@ -2,6 +2,9 @@
 
 Two loops share the work. The first plans and writes the endpoints, which nginx follows at once. The second tests and
 loads the configuration, which takes seconds while connections drain, and so must not delay the first.
+
+Planning, rendering and writing grow with the number of Ingresses, so threads do them. The event loop also probes the
+nodes and renews the Lease.
 """
 
 import asyncio
@@ -10,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass import AlreadyExistsError, Clock, ObjView
-from windlass.aio import first
+from windlass.aio import first, offload, shielded
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, NAMESPACES, NODES, SECRETS, SERVICES
 from windlass.client import Client, EventRecorder, Informer
@@ -96,6 +99,7 @@ class IngressController:
         self._resolver = Resolver(clock, self._changed.set)
         self._rejections = Rejections()
         self._planned = asyncio.Event()
+        self._using_files = asyncio.Lock()
         self._cluster = Cluster(())
         self._plan = self._loaded = IngressPlan((), {}, {})
         self._reported: set[tuple[str, str, str]] = set()
@@ -116,7 +120,8 @@ class IngressController:
                 group.create_task(self._keep_probing(self._data_dir), name="reachability")
             await self._ensure_class()
             # A running nginx would lose the endpoints of names that are not resolved yet.
-            self._resolver.want(plan_ingress(self._observe(), read_certificate).external_names)
+            plan = await offload(plan_ingress, self._observe(), read_certificate)
+            self._resolver.want(plan.external_names)
             await first(self._resolver.refresh(), self._clock.sleep(FIRST_LOOKUP_SECONDS))
             group.create_task(self._resolver.run(), name="resolver")
             group.create_task(self._keep_configured(), name="configuration")
@@ -199,16 +204,23 @@ class IngressController:
     async def _keep_planning(self) -> None:
         while True:
             self._changed.clear()
-            self._cluster = self._observe()
-            self._plan = plan_ingress(self._cluster, read_certificate)
-            self._resolver.want(self._plan.external_names)
+            cluster = self._observe()
+            plan = await offload(plan_ingress, cluster, read_certificate)
+            self._resolver.want(plan.external_names)
             try:
-                self._nginx.files.write(self._plan)
-                self._planned.set()
+                await self._write(cluster, plan)
             except OSError as error:
                 self._retry(str(error))
             await self._changed.wait()
             await self._clock.sleep(SETTLE_SECONDS)
+
+    async def _write(self, cluster: Cluster, plan: IngressPlan) -> None:
+        """Write a plan's files, and only then offer it to the other loop: nginx would reject it without them."""
+        async with self._using_files:
+            await shielded(offload(self._nginx.files.write, plan))
+            self._cluster = cluster
+            self._plan = plan
+        self._planned.set()
 
     async def _keep_configured(self) -> None:
         while True:
@@ -221,12 +233,12 @@ class IngressController:
 
     async def _configure(self, cluster: Cluster, whole: IngressPlan) -> None:
         """Load a plan, without whatever nginx rejects. If it accepts nothing, the previous configuration stays."""
-        plan = self._rejections.exclude(cluster, whole)
+        plan = await offload(self._rejections.exclude, cluster, whole)
         error = await self._load(plan)
         if error:
             log.warning("ingress_configuration_rejected", error=error)
             await self._rejections.find(cluster, whole, self._test)
-            plan = self._rejections.exclude(cluster, whole)
+            plan = await offload(self._rejections.exclude, cluster, whole)
             error = await self._load(plan)
         if error:
             self._retry(error)
@@ -241,14 +253,15 @@ class IngressController:
 
     async def _load(self, plan: IngressPlan) -> str:
         """Return nginx's error, or ''."""
-        text = self._render(plan)
+        text = await offload(self._render, plan)
         if text == self._text:
             return ""
         if error := await self._nginx.test(text):
             return error
         await self._nginx.use_tested((self._listen.http_port, self._listen.https_port))
         # The previous workers serve for another moment, and a newer plan may be waiting.
-        self._nginx.files.remove_unused(replace(self._loaded, certificates={}), plan, self._plan)
+        async with self._using_files:
+            self._nginx.files.remove_unused(replace(self._loaded, certificates={}), plan, self._plan)
         self._text = text
         self._loaded = plan
         log.info("ingress_applied", sites=len(plan.sites), upstreams=len(plan.upstreams))
@@ -258,7 +271,7 @@ class IngressController:
         return render(plan, self._listen, self._nginx.lua_modules, http2_directive=self._nginx.has_http2_directive)
 
     async def _test(self, plan: IngressPlan) -> str:
-        return await self._nginx.test(self._render(plan))
+        return await self._nginx.test(await offload(self._render, plan))
 
     def _retry(self, error: str) -> None:
         log.error("ingress_not_applied", error=error, retry_seconds=RETRY_SECONDS)

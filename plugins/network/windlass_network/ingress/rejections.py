@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 
 from windlass import ObjView
+from windlass.aio import offload
 from windlass.apimachinery.meta import key_of
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.model import Certificate, Cluster, IngressPlan, Location, Site
@@ -52,7 +53,7 @@ class Rejections:
             return await test(replace(empty, sites=[*empty.sites, *sites]))
 
         async def test_ingresses(ingresses: Sequence[ObjView]) -> str:
-            return await test(plan_ingress(replace(cluster, ingresses=ingresses), self._read))
+            return await test(await offload(plan_ingress, replace(cluster, ingresses=ingresses), self._read))
 
         names = [name for name, certificate in plan.certificates.items() if certificate not in self._certificates]
         for name, error in await _bisect([], names, test_certificates):

@@ -6,6 +6,7 @@ import pytest
 
 from tests.support import ingresses as objects
 from tests.support import reachability
+from tests.support.loop_work import places_of_calls
 from windlass import NetworkDriverError
 from windlass.apis.resources import (
     ENDPOINTSLICES,
@@ -19,7 +20,7 @@ from windlass.apis.resources import (
 )
 from windlass_hostlib.reachability.verdicts import read_verdicts
 from windlass_kinds.objects.access import HAS_USERS
-from windlass_network.ingress import resolver
+from windlass_network.ingress import controller, resolver
 from windlass_network.ingress.controller import IngressController
 from windlass_network.ingress.listen import Listen
 
@@ -246,3 +247,11 @@ async def test_a_route_opens_when_its_auth_secret_appears(cluster, nginx):
 
     await cluster.eventually(protected)
     assert list(nginx.plan.password_files.values()) == [b"ann:hash\n"]
+
+
+async def test_sites_are_planned_rendered_and_written_in_threads(cluster, nginx, monkeypatch):
+    steps = ((controller, "plan_ingress"), (controller, "render"), (nginx, "write"))
+    places = [places_of_calls(monkeypatch, *step) for step in steps]
+    await create(cluster, "good", "a.example")
+    await cluster.eventually(lambda: '"a.example"' in nginx.used)
+    assert list(map(set, places)) == [{"thread"}] * len(steps)

@@ -1,0 +1,16 @@
+"""Shows where work is done, so that no test has to time an event loop."""
+
+import asyncio
+
+
+def places_of_calls(monkeypatch, owner, name):
+    """Return a list that gets `loop` or `thread` for each call of a function."""
+    function = getattr(owner, name)
+    places = []
+
+    def noting(*arguments, **options):
+        places.append("loop" if asyncio._get_running_loop() else "thread")
+        return function(*arguments, **options)
+
+    monkeypatch.setattr(owner, name, noting)
+    return places

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from windlass import Clock, Obj, Resource
-from windlass.aio import contained
+from windlass.aio import contained, yield_to_loop
 from windlass.apis.resources import PLUGINREPORTS, PODS
 from windlass.logs import get_logger
 from windlass_diagnosis.checks import add_ons, deleted, firewalls, plugins
@@ -61,6 +61,7 @@ class Examination:
         self._reporters: dict[tuple[str, ...], str] = {}
         self._seconds: dict[str, float] = defaultdict(float)
         self._failed: set[str] = set()
+        self._findings = 0
         self._is_simulated = False
         self._is_deleted = False
 
@@ -146,6 +147,7 @@ class Examination:
         return entry
 
     async def _run_contained(self, check: Check, obj: Obj) -> None:
+        earlier_findings = self._findings
         started = self._clock.monotonic()
         timeout = asyncio.timeout(CHECK_SECONDS - self._seconds[check.name])
         try:
@@ -163,6 +165,8 @@ class Examination:
                 log.exception("diagnosis_check_failed", check=check.name)
             self._cluster.skip(f"check {check.name}", f"on {obj['kind']} {obj['metadata']['name']}, it {cause}")
         self._seconds[check.name] += self._clock.monotonic() - started
+        if self._findings > earlier_findings:  # an explanation can take milliseconds, and its reads are often cached
+            await yield_to_loop()
 
     async def _run(self, check: Check, obj: Obj) -> None:
         found = check.examine(obj, self._cluster)
@@ -175,6 +179,7 @@ class Examination:
 
     async def _add(self, obj: Obj, finding: Finding) -> None:
         """Record a finding for the workload that manages the object. Of two equal problems, the more severe stays."""
+        self._findings += 1
         managed = await top_owner_of(obj, self._cluster)
         namespace = managed["metadata"].get("namespace", "")
         kind = managed["kind"]

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
+from windlass.aio import offload
 from windlass_diagnosis.causes import access, commands, connections, files, variables
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.secrecy import Redactor
@@ -22,6 +23,8 @@ SIGNALLED = (137, 139, 143)
 """The exit codes of a program that was killed, whatever it had logged before."""
 RECENT_LINES = 80
 """Of a container that still runs, older lines say little about its state."""
+LONG_LOG_LENGTH = 2000
+"""Analysing a log takes about a microsecond for each character."""
 _WAITS = re.compile(r"until |while |wait")
 CONFIRMERS: Mapping[Error, Callable[[ErrorLine, Settings], Cause | Awaitable[Cause | None] | None]] = {
     Error.OPEN_FILES: access.open_files,
@@ -89,7 +92,7 @@ async def of_exit(container: Container, cluster: ClusterReader) -> Explanation:
     log = None if last.get("reason") == "StartError" else await _log_of_exit(container, cluster)
     message = [line for line in last.get("message", "").splitlines()[-LOG_LINES:] if line not in (log or ())]
     settings = await read_settings(container, cluster, _cut([*(log or ()), *message]))
-    key = None if log is None else key_lines(log)
+    key = None if log is None else await _analysed(key_lines, log)
     # The runtime's message can quote a Secret only through a variable in the command.
     is_safe = last.get("reason") == "StartError" and "$(" not in str(settings.arguments)
     found = Explanation(settings, key, written={"message": message}, safe={"message"} if is_safe else ())
@@ -132,18 +135,22 @@ async def of_waiting(container: Container, cluster: ClusterReader, log: Sequence
     recent = (log or ())[-RECENT_LINES:]
     settings = await read_settings(container, cluster, _cut(recent))
     # A program that still runs has survived a missing file or variable, and may have meant to.
-    error_lines = list(error_lines_in(complaints(recent) or recent[-1:]))
+    error_lines = list(error_lines_in(await _analysed(complaints, recent) or recent[-1:]))
     if container.is_init and not error_lines and (not log or _WAITS.search(str(container.spec))):
         error_lines.append(ErrorLine(Error.UNREACHABLE, ""))
     lasting = (*CONNECTIONS, Error.API_FORBIDDEN, Error.READ_ONLY, Error.FULL, Error.OPEN_FILES)
     cause = await _confirmed([line for line in error_lines if line.error in lasting], settings)
     cause = cause or await _guessed([line for line in error_lines if line.error not in lasting], settings)
-    return Explanation(settings, None if log is None else key_lines(recent), cause)
+    return Explanation(settings, None if log is None else await _analysed(key_lines, recent), cause)
 
 
 async def without_log(container: Container, cluster: ClusterReader, **written: Sequence[str]) -> Explanation:
     """Return an explanation that only adds what a container wrote elsewhere, by label."""
     return Explanation(await read_settings(container, cluster, ()), written=written)
+
+
+async def _analysed[T](analyse: Callable[[Sequence[str]], T], log: Sequence[str]) -> T:
+    return await offload(analyse, log, when=sum(map(len, log)) > LONG_LOG_LENGTH)
 
 
 async def _log_of_exit(container: Container, cluster: ClusterReader) -> list[str] | None:

@@ -3,7 +3,6 @@
 import re
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
-from difflib import get_close_matches
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import ENDPOINTSLICES, PODS
@@ -17,7 +16,7 @@ from windlass_diagnosis.ports import (
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_diagnosis.related import selects_template
-from windlass_diagnosis.wording import event_line, labels_text, listed
+from windlass_diagnosis.wording import event_line, labels_text, listed, similar
 
 SELECTION_SECONDS = 5.0
 """The workload may come later in the same manifest."""
@@ -133,8 +132,8 @@ async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem
                 return []
             labels = labels_of(template_of(workload))
             candidates[labels_text(labels)] = f"{kind} {workload['metadata']['name']}"
-    nearest = get_close_matches(selector, candidates, n=1, cutoff=0.5)
-    evidence = [f"the pods of {candidates[labels]} have the labels {labels}" for labels in nearest]
+    nearest = similar(selector, candidates, cutoff=0.5)
+    evidence = [f"the pods of {candidates[nearest]} have the labels {nearest}"] if nearest else []
     cause = f"Its selector {selector} matches no pod in namespace {namespace}."
     fix = "Set `selector` to the labels of the pods, which are under `template.metadata.labels` in their workload."
     return [Problem("SelectsNothing", cause, fix, evidence or ["no workload in the namespace has similar labels"])]

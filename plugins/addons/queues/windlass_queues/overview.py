@@ -1,10 +1,10 @@
 """The route behind `windlass queues`. It shows members what they cannot list, without the names of others' work."""
 
-import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from windlass import Obj, ObjView
+from windlass.aio import each, slices, yield_to_loop
 from windlass.apis.resources import JOBS, NAMESPACES, NODES, PODS
 from windlass.objects import get_condition, is_extended, is_ready, is_terminal, key_of, labels_of
 from windlass.plugin.apiserver import ServerContext
@@ -20,6 +20,8 @@ from windlass_queues.wait_records import recorded_wait
 
 MODEL_LABEL = "nvidia.com/gpu.product"
 READY = "Ready"
+OBJECT_COST = 50
+"""The microseconds that it takes to parse a pod or a Job."""
 
 
 async def overview(server: ServerContext, req: Any) -> Obj:
@@ -34,12 +36,12 @@ async def overview(server: ServerContext, req: Any) -> Obj:
         return found
     stored = server.reader.get(NAMESPACES.qualified, "", namespace)
     found["priorities"] = granted_priorities(stored) if stored else []
-    found["waiting"] = _waiting(server, queues, namespace)
+    found["waiting"] = await _waiting(server, queues, namespace)
     found["nodes"] = []
     for node in server.reader.list(NODES.qualified):
         pods = server.reader.list(PODS.qualified, "", f"spec.nodeName={node['metadata']['name']}")
-        found["nodes"].append(_node_entry(node, pods))
-        await asyncio.sleep(0)  # parsing all pods at once would block other requests
+        found["nodes"].append(await _node_entry(node, pods))
+        await yield_to_loop()
     return found
 
 
@@ -57,7 +59,7 @@ def _queue_entry(queue: ObjView, namespace: str, default: str | None) -> Obj:
     }
 
 
-def _waiting(server: ServerContext, queues: Sequence[ObjView], namespace: str) -> list[Obj]:
+async def _waiting(server: ServerContext, queues: Sequence[ObjView], namespace: str) -> list[Obj]:
     """Return the work that the Queues list, and then what is too far back for that, or has no Queue that exists."""
     listed = [
         {"queue": queue["metadata"]["name"], **entry}
@@ -66,9 +68,12 @@ def _waiting(server: ServerContext, queues: Sequence[ObjView], namespace: str) -
         if namespace in ("", entry["job"].partition("/")[0])
     ]
     known = {(entry.get("kind"), entry["job"]) for entry in listed}
-    jobs = _waiting_jobs(server.reader.list(JOBS.qualified, namespace))
-    pods = _waiting_pods(server.reader.list(PODS.qualified, namespace, "status.phase=Pending"), queues)
-    return listed + [entry for entry in (*jobs, *pods) if (entry.get("kind"), entry["job"]) not in known]
+    others: list[Obj] = []
+    async for jobs in slices(server.reader.list(JOBS.qualified, namespace), OBJECT_COST):
+        others += _waiting_jobs(jobs)
+    async for pods in slices(server.reader.list(PODS.qualified, namespace, "status.phase=Pending"), OBJECT_COST):
+        others += _waiting_pods(pods, queues)
+    return listed + [entry for entry in others if (entry.get("kind"), entry["job"]) not in known]
 
 
 def _waiting_jobs(jobs: Iterable[ObjView]) -> Iterator[Obj]:
@@ -93,10 +98,10 @@ def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterato
             yield entry | {key: condition.get(key, "") for key in ("reason", "message")}
 
 
-def _node_entry(node: ObjView, pods: Iterable[ObjView]) -> Obj:
+async def _node_entry(node: ObjView, pods: Sequence[ObjView]) -> Obj:
     offered = parse_amounts((node.get("status") or {}).get("allocatable"))
     allocatable = {name: amount for name, amount in offered.items() if name in ("cpu", "memory") or is_extended(name)}
-    used = _occupied_by(pods)
+    used = await _occupied_by(pods)
     state = _state_of(node)
     free = {name: max(0, amount - used[name]) if state == READY else 0 for name, amount in allocatable.items()}
     return {
@@ -114,11 +119,11 @@ def _state_of(node: ObjView) -> str:
     return "Cordoned" if (node.get("spec") or {}).get("unschedulable") else READY
 
 
-def _occupied_by(pods: Iterable[ObjView]) -> Amounts:
+async def _occupied_by(pods: Sequence[ObjView]) -> Amounts:
     """Return what a node's pods occupy. A shared device is not free, and counts once."""
     used = Amounts()
     shared: set[tuple[str, int]] = set()
-    for pod in pods:
+    async for pod in each(pods, OBJECT_COST):
         if is_terminal(pod):
             continue
         used.update({name: thousandths(name, amount) for name, amount in pod_requests(reserved_spec(pod)).items()})

@@ -6,6 +6,7 @@ from contextlib import suppress
 from functools import partial
 
 from windlass import ControllerContext, NotFoundError, Obj, ObjView
+from windlass.aio import offload
 from windlass.apis.resources import INGRESSES, SECRETS, SERVICES
 from windlass.client import KeyedLoop, own_key, split_key
 from windlass.objects import annotations_of, is_being_deleted
@@ -34,6 +35,8 @@ GATHER_SECONDS = 0.2
 HIDDEN = "Ingresses or Services are stored but not served, so no host is changed: unblock their API group"
 HIDDEN_SECONDS = 60.0
 ANNOTATED = "dns-annotated"
+MANY_OBJECTS = 100
+"""Allocating the hosts of more objects than this takes several milliseconds."""
 
 
 class DnsController:
@@ -109,7 +112,7 @@ class DnsController:
             return 0.0
         if not await confirm_identity(self._context, zone):
             return 0.0
-        allocation = self._allocate(zone, zones)
+        allocation = await self._allocate(zone, zones)
         secret = self._secrets.get(SECRET_NAMESPACE, zone["spec"].get("secretName", ""))
         secret_version = secret["metadata"]["resourceVersion"] if secret else ""
         longest_seconds = max(other["spec"]["propagationSeconds"] for other in zones)
@@ -121,18 +124,16 @@ class DnsController:
             await change_status(self._client, domain, _forget_hidden)
         return seconds
 
-    def _allocate(self, zone: Obj, zones: list[Obj]) -> Allocation | None:
+    async def _allocate(self, zone: Obj, zones: list[Obj]) -> Allocation | None:
         """Return None if a claim may be missing, so that its absence removes nothing."""
         if is_being_deleted(zone):
             return Allocation()
         if self._ingresses.lacks_objects or self._services.lacks_objects:
             return None
-        claims: list[Claim] = []
-        for ingress in self._ingresses.list():
-            claims += claims_of_ingress(ingress)
-        for service in self._services.by_index(ANNOTATED, "yes"):
-            claims += claims_of_service(service)
-        return allocate(domain_of(zone), zones, claims)
+        ingresses = list(self._ingresses.list())
+        services = list(self._services.by_index(ANNOTATED, "yes"))
+        is_large = len(ingresses) + len(services) > MANY_OBJECTS
+        return await offload(_allocate_among, zone, zones, ingresses, services, when=is_large)
 
     def _worker_of(self, zone: Obj) -> ZoneSync:
         uid, worker = self._workers.get(domain_of(zone), ("", None))
@@ -161,6 +162,15 @@ class DnsController:
         for message in errors:
             self._context.recorder.event(subject, "Warning", REJECTED, message)
         return HostEvents.REPEAT_SECONDS
+
+
+def _allocate_among(zone: Obj, zones: list[Obj], ingresses: list[Obj], services: list[Obj]) -> Allocation:
+    claims: list[Claim] = []
+    for ingress in ingresses:
+        claims += claims_of_ingress(ingress)
+    for service in services:
+        claims += claims_of_service(service)
+    return allocate(domain_of(zone), zones, claims)
 
 
 def _annotated_key(kind: str, obj: ObjView) -> list[str]:

@@ -9,9 +9,11 @@ gets rates over the full interval. That is an option, because the first reader c
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from windlass import Clock, Obj, RuntimeDriverError
+from windlass.aio import offload
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStats, RuntimeDriver
@@ -33,6 +35,8 @@ MAX_VOLUME_SECONDS = 60.0
 RUNTIME_TIMEOUT_SECONDS = 8.0
 LIST_TIMEOUT_SECONDS = 5.0
 """Prometheus abandons a scrape after 10 s, and would lose the series of the last sample too."""
+MANY_CONTAINERS = 100
+"""The Summary of more containers than this takes several milliseconds to build."""
 NodeReader = Callable[[Path, str, Sequence[ContainerStats]], NodeSample]
 VolumeUsageReader = Callable[[], Awaitable[Mapping[str, Sequence[Obj]]]]
 log = get_logger(__name__)
@@ -167,8 +171,7 @@ class StatsCollector:
 
     async def summary(self) -> Obj:
         """Return the Summary of the last two samples, without rates if there is only one. Raises as `snapshot` does."""
-        now, pods = await self.snapshot()
-        return build_summary(self._node_name, now, self._before, pods, self._used)
+        return await self._summarize(has_window=False)
 
     async def summary_with_rates(self) -> Obj:
         """Return the Summary. On demand, wait for a second sample if there is only one. Raises as `snapshot` does."""
@@ -180,8 +183,12 @@ class StatsCollector:
             async with self._sampling:
                 if self._before is None:
                     await self._sample_all()
+        return await self._summarize(has_window=True)
+
+    async def _summarize(self, *, has_window: bool) -> Obj:
         now, pods = await self.snapshot()
-        return build_summary(self._node_name, now, self._before, pods, self._used, has_window=True)
+        build = partial(build_summary, self._node_name, now, self._before, pods, self._used, has_window=has_window)
+        return await offload(build, when=len(now.containers) > MANY_CONTAINERS)
 
     def volume_usage(self) -> Mapping[str, Sequence[Obj]]:
         """Return the usage of the pods' volumes in the last sample, by pod uid."""

@@ -5,6 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.support.loop_work import places_of_calls
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStats, RuntimeStatus
 from windlass.testing.clock import FakeClock
@@ -13,6 +14,7 @@ from windlass_hostagent.eviction.manager import EvictionManager, EvictionPolicy
 from windlass_hostagent.eviction.thresholds import parse_thresholds
 from windlass_hostagent.node.maintenance import NodeMaintenance
 from windlass_hostagent.pods.observation import LABEL_UID
+from windlass_hostagent.stats import collector
 from windlass_hostagent.stats.collector import READER_SECONDS, StatsCollector
 from windlass_hostagent.stats.sample import FilesystemSample, MemorySample, NodeSample
 
@@ -205,3 +207,11 @@ async def test_a_storage_limit_applies_on_a_node_without_readers(node):
         limited["spec"]["containers"][0]["resources"] = {"limits": {"ephemeral-storage": "100"}}
     await node.clock.advance(10)
     assert node.evicted == ["large"]
+
+
+@pytest.mark.parametrize(("limit", "place"), [(2, "loop"), (1, "thread")])
+async def test_a_large_summary_is_built_in_a_thread(tmp_path, monkeypatch, limit, place):
+    monkeypatch.setattr(collector, "MANY_CONTAINERS", limit)
+    places = places_of_calls(monkeypatch, collector, "build_summary")
+    assert len((await Node(tmp_path).stats.summary())["pods"]) == 2
+    assert places == [place]

@@ -1,6 +1,6 @@
 """The server's background work: it stores, copies and expires entries."""
 
-from windlass.aio import every
+from windlass.aio import every, offload
 from windlass.clock import expiry_time, housekeeping
 from windlass.plugin.apiserver import ServerContext
 from windlass_history.server import origins
@@ -40,6 +40,7 @@ class Maintenance:
             limit = expiry_time(self._server.clock, self._server.config["max_record_days"] * DAY).timestamp()
             while await database.run(Tables.expire, min(limit, oldest + MAX_EXPIRED_SECONDS)):
                 pass
-        unused = origins.unused(await database.run(Tables.of_kind, Kind.ORIGIN), self._server.reader)
+        stored = await database.run(Tables.of_kind, Kind.ORIGIN)
+        unused = await offload(origins.unused, stored, self._server.reader)  # it parses every workload, and many pods
         await database.run(Tables.remove, Kind.ORIGIN, unused & self._unused)
         self._unused = unused

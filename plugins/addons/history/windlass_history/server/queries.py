@@ -7,6 +7,7 @@ from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 
 from windlass import Obj, ObjView, UnavailableError
+from windlass.aio import each
 from windlass.apis.resources import NAMESPACES, PODS
 from windlass.client import list_pages
 from windlass.clock import parse_rfc3339
@@ -17,6 +18,8 @@ from windlass_history.server.recorder import Recorder
 from windlass_history.server.replication import Replication
 from windlass_history.server.tables import ERASED, PAGE, Kind, Position, Tables, terms_of
 
+PARSE_COST = 30
+"""Of one pod, in microseconds."""
 SLACK_SECONDS = 3600
 """Records are indexed by the time at which they were written, and a node may have measured a later end."""
 
@@ -169,9 +172,14 @@ class Queries:
         if stored:
             return stored | {"deleted": self._pod_of(stored) is None}
         if pod is None and not name:
-            pods = self._server.reader.list(PODS.qualified, namespace)
-            pod = next((pod for pod in pods if pod["metadata"]["uid"] == uid), None)
+            pod = await self._search(uid, namespace)
         return None if pod is None else (await self._describe([pod]))[0]
+
+    async def _search(self, uid: str, namespace: str) -> ObjView | None:
+        async for pod in each(self._server.reader.list(PODS.qualified, namespace), PARSE_COST):
+            if pod["metadata"]["uid"] == uid:
+                return pod
+        return None
 
     async def incomplete_before(self, selection: Selection) -> float | None:
         """Return the time before which the budget has evicted records that the selection may have included."""

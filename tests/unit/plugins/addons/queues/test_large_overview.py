@@ -2,23 +2,11 @@
 
 from unittest.mock import AsyncMock, Mock
 
+from tests.support.loop_work import Parsing
 from tests.support.queues import job
 from tests.support.waiting import most_per_iteration
 from windlass.aio.fairness import SLICE_COST
 from windlass_queues.overview import OBJECT_COST, overview
-
-
-class Parsing(list):
-    """Notes each object that is read, as the cache parses it then."""
-
-    def __init__(self, objects, parsed):
-        super().__init__(objects)
-        self._parsed = parsed
-
-    def __iter__(self):
-        for obj in super().__iter__():
-            self._parsed.append(obj)
-            yield obj
 
 
 async def test_few_objects_are_parsed_in_one_step():

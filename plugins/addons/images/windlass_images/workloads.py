@@ -2,7 +2,7 @@
 
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import RELEASES
-from windlass.client import Client
+from windlass.client import Client, list_pages
 from windlass.errors import HIDDEN_OBJECTS
 
 WORKLOADS = {
@@ -16,7 +16,7 @@ WORKLOADS = {
 async def list_releases(client: Client) -> list[Obj]:
     """Return the kept releases of all namespaces, or none if the server lacks that kind. Raises ApiError."""
     try:
-        return list((await client.list(RELEASES))["items"])
+        return [release async for page in list_pages(client, RELEASES) for release in page["items"]]
     except NotFoundError as error:
         if error.has_cause(HIDDEN_OBJECTS):  # the kind's plugin is blocked, and its objects may return
             raise

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import NAMESPACES
+from windlass.client import list_pages
 from windlass.clock import Age, Ages, housekeeping, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.apiserver import ServerContext
@@ -64,8 +65,9 @@ class Maintenance:
     async def _records_by_namespace(self) -> dict[str, list[Obj]]:
         """Read through the client, which waits until the cache is current. A sweep must not miss a PushedImage."""
         grouped = defaultdict(list)
-        for record in (await self._server.client.list(PUSHED_IMAGES))["items"]:
-            grouped[record["metadata"]["namespace"]].append(record)
+        async for page in list_pages(self._server.client, PUSHED_IMAGES):
+            for record in page["items"]:
+                grouped[record["metadata"]["namespace"]].append(record)
         return grouped
 
     async def _needed_blobs(self) -> dict[str, set[str]]:

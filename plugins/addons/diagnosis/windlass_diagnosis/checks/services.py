@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import ENDPOINTSLICES, PODS
-from windlass.objects import SUFFIX_ALPHABET, annotations_of, labels_of
+from windlass.objects import SUFFIX_ALPHABET, annotations_of, from_labels, labels_of
 from windlass_diagnosis.checks import backends, contests, firewalls
 from windlass_diagnosis.owners import WORKLOADS, pods_of, template_of
 from windlass_diagnosis.ports import (
@@ -15,7 +15,6 @@ from windlass_diagnosis.ports import (
 )
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
-from windlass_diagnosis.related import selects_template
 from windlass_diagnosis.wording import event_line, labels_text, listed, similar
 
 SELECTION_SECONDS = 5.0
@@ -123,14 +122,15 @@ async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem
     """Report the selector, unless it matches a workload that has no pods at the moment."""
     namespace = service["metadata"]["namespace"]
     selector = labels_text(service["spec"]["selector"])
+    parsed = from_labels(service["spec"]["selector"])
     candidates = {}
     for kind, resource in WORKLOADS.items():
         if kind == "ReplicaSet":
             continue
         for workload in await cluster.find(resource, namespace):
-            if selects_template(service, workload):
-                return []
             labels = labels_of(template_of(workload))
+            if parsed.matches(labels):
+                return []
             candidates[labels_text(labels)] = f"{kind} {workload['metadata']['name']}"
     nearest = similar(selector, candidates, cutoff=0.5)
     evidence = [f"the pods of {candidates[nearest]} have the labels {nearest}"] if nearest else []

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from windlass import RuntimeDriverError
-from windlass.aio import every, first
+from windlass.aio import every, first, yield_to_loop
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -158,6 +158,7 @@ class Collector:
             pod = self._pods.get(uid)
             if pod:
                 await self._sync(pod, is_forced=False, copies=copies)
+            await yield_to_loop()  # neither a full queue nor a pod that has not started suspends this task
 
     async def _maintain(self, node: WorkerNode) -> None:
         while True:

@@ -7,6 +7,7 @@ from typing import Any
 from marshmallow import EXCLUDE, Schema, ValidationError, fields, validate
 
 from windlass import ApiError, NotFoundError, Obj, UnavailableError
+from windlass.aio import each
 from windlass.apis.resources import NODES, PODS
 from windlass.client import HttpRequest, HttpResponse, error_of
 from windlass.errors import BadRequestError, ErrorDetails
@@ -14,7 +15,7 @@ from windlass.objects import get_condition
 from windlass.plugin.apiserver import ServerContext
 from windlass_history.paths import ON_NODE
 from windlass_history.server.recorder import FINAL, Recorder
-from windlass_history.server.records import format_time
+from windlass_history.server.records import PARSE_COST, format_time
 from windlass_history.server.tables import ERASED, Entry, Kind, Tables
 
 MISSING_HEADER = "windlass-missing"
@@ -67,7 +68,7 @@ async def accept_report(server: ServerContext, node: str, body: Any) -> list[str
     if not (report["pods"] or recorder.database.path.exists()):
         return []
     pods = server.reader.list(PODS.qualified, "", f"spec.nodeName={node}") if report["pods"] else ()
-    namespaces = {pod["metadata"]["uid"]: pod["metadata"]["namespace"] for pod in pods}
+    namespaces = {pod["metadata"]["uid"]: pod["metadata"]["namespace"] async for pod in each(pods, PARSE_COST)}
     erased = await recorder.database.run(_accept, node, report, namespaces, server.clock.now().timestamp())
     if report["pods"]:
         recorder.changed.set()

@@ -18,8 +18,6 @@ from windlass_history.server.recorder import Recorder
 from windlass_history.server.replication import Replication
 from windlass_history.server.tables import ERASED, PAGE, Kind, Position, Tables, terms_of
 
-PARSE_COST = 30
-"""Of one pod, in microseconds."""
 SLACK_SECONDS = 3600
 """Records are indexed by the time at which they were written, and a node may have measured a later end."""
 
@@ -176,7 +174,7 @@ class Queries:
         return None if pod is None else (await self._describe([pod]))[0]
 
     async def _search(self, uid: str, namespace: str) -> ObjView | None:
-        async for pod in each(self._server.reader.list(PODS.qualified, namespace), PARSE_COST):
+        async for pod in each(self._server.reader.list(PODS.qualified, namespace), records.PARSE_COST):
             if pod["metadata"]["uid"] == uid:
                 return pod
         return None

@@ -14,6 +14,8 @@ from windlass_history.server.origins import owner_of
 from windlass_kinds.objects.devices import WHOLE_DEVICE, device_share
 from windlass_kinds.objects.pods import pod_requests
 
+PARSE_COST = 30
+"""The microseconds that it takes to parse a cached pod."""
 QUEUES = "queues.scheduling.windlass.dev"
 QUEUE_LABEL = "windlass.dev/queue"
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"

@@ -21,16 +21,15 @@ from tests.support.stalls import summary
 MODULES = (hollow, containers)
 
 
-def measure(module, inputs, path):
+def measure(module, drive, path):
+    print(f"\n## {drive.__name__}: {drive.__doc__}", flush=True)
+    known = len(summary.read(path))
     with running_cluster(module.RUNTIME, module.OPTIONS) as cluster:
         cluster.wait_untainted()
         if module.RUNTIME != "hollow":
             import_busybox(cluster)
-        for drive in inputs:
-            print(f"\n## {drive.__name__}: {drive.__doc__}", flush=True)
-            known = len(summary.read(path))
-            drive(cluster)
-            print(*summary.lines(summary.read(path)[known:]), sep="\n", flush=True)
+        drive(cluster)
+        print(*summary.lines(summary.read(path)[known:]), sep="\n", flush=True)
 
 
 def main():
@@ -42,9 +41,9 @@ def main():
     clean_up_on_sigterm()
     path = stalls.record_in_servers(options.file)
     for module in MODULES:
-        inputs = [drive for drive in module.INPUTS if drive.__name__ in (options.inputs or names)]
-        if inputs:
-            measure(module, inputs, path)
+        for drive in module.INPUTS:
+            if drive.__name__ in (options.inputs or names):
+                measure(module, drive, path)
     print(f"\nFor the stacks, run: python -m tests.support.stalls {path}")
 
 

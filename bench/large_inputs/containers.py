@@ -62,13 +62,13 @@ def last_words(cluster):
 
 def streams(cluster):
     """100 MB through exec in each direction, 20 MB through attach, and a probe that prints 10 MB."""
-    probe = {"exec": {"command": ["head", "-c", str(10 * MEGABYTE), "/dev/zero"]}, "timeoutSeconds": 60}
+    probe = {"exec": {"command": ["busybox", "head", "-c", str(10 * MEGABYTE), "/dev/zero"]}, "timeoutSeconds": 60}
     script = f"read line; yes 'a line of usual length, as a program prints it' | head -c {20 * MEGABYTE}"
     start(cluster, "streams", script, {"stdin": True, "readinessProbe": probe}, restartPolicy="Never")
     cluster.wait_ready("default", "streams")
     for program in (WINDLASS, "kubectl"):
-        cluster.run(program, "exec", "streams", "--", "head", "-c", str(100 * MEGABYTE), "/dev/zero")
-        cluster.run(program, "exec", "-i", "streams", "--", "wc", "-c", text="x" * 100 * MEGABYTE)
+        cluster.run(program, "exec", "streams", "--", "busybox", "head", "-c", str(100 * MEGABYTE), "/dev/zero")
+        cluster.run(program, "exec", "-i", "streams", "--", "busybox", "wc", "-c", text="x" * 100 * MEGABYTE)
     cluster.run("kubectl", "attach", "-i", "streams", text="start\n")
 
 

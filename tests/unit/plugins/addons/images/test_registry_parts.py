@@ -26,13 +26,13 @@ def test_a_server_without_a_data_directory_has_no_registry():
 
 async def test_only_valid_names_are_references():
     listed = f'["windlass.internal/shop/web:1", "windlass.internal/shop/{"x" * 200}"]'.encode()
-    client = AsyncMock(**{"raw.return_value": SimpleNamespace(body=listed)})
+    client = AsyncMock(**{"list.return_value": {"items": []}, "raw.return_value": SimpleNamespace(body=listed)})
     assert await find_references(client, "shop") == {PushedReference("shop", "web", "1")}
 
 
 async def test_no_image_counts_as_unused_while_workloads_are_hidden():
     error = NotFoundError("the kind is not served")
-    client = AsyncMock(**{"raw.side_effect": error})
+    client = AsyncMock(**{"list.return_value": {"items": []}, "raw.side_effect": error})
     assert await find_references(client, "shop") == set()
     error.has_cause = lambda cause: cause == HIDDEN_OBJECTS
     with pytest.raises(NotFoundError):

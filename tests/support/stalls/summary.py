@@ -14,6 +14,7 @@ STARTING = frozenset(
         "windlass.apiserver.composition:compose",
         "windlass.manager.main:build_manager",
         "windlass_hostagent.main:build_agent",
+        "windlass.testing.cluster.parts:ClusterParts.__init__",
     }
 )
 """Functions that a server runs once, before it is ready."""

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from pathlib import Path
 
 from windlass import RuntimeDriverError
-from windlass.aio import first, writable
+from windlass.aio import first, writable, yield_to_loop
 from windlass.files import short_path
 from windlass_runtime.process import frames
 from windlass_runtime.process.execs import HANGUP, KILL
@@ -68,6 +68,7 @@ class ExecStream:
             for piece in pieces:
                 yield piece
             if pieces:
+                await yield_to_loop()  # a fast writer never lets the pipe run empty
                 continue
             if over:
                 return

@@ -6,6 +6,7 @@ from windlass import Obj
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.runtime_features import FeatureReporting, ImageUnpacking, Restriction, RuntimeFeatures
 from windlass_kinds.rules import declared_features as declared
+from windlass_kinds.rules.policy_peers import SHARED_PEERS
 
 UNREPORTED = RuntimeFeatures(recursive_readonly_mounts=True)
 """The features of a runtime that reports none: those that its Protocol required before there were optional ones."""
@@ -16,7 +17,7 @@ REQUIRED_BY_PRECEDING_RELEASE = ("ContainerRestartRules", "EnvFiles", "HostnameO
 
 def declared_features(runtime: RuntimeDriver, *, is_simulated: bool) -> list[str]:
     """Return the Node's `status.declaredFeatures`."""
-    features = [*ALWAYS_DECLARED, *REQUIRED_BY_PRECEDING_RELEASE]
+    features = [*ALWAYS_DECLARED, SHARED_PEERS, *REQUIRED_BY_PRECEDING_RELEASE]
     if is_simulated or isinstance(runtime, ImageUnpacking):
         features.append(declared.IMAGE_VOLUME)
     return sorted(features)

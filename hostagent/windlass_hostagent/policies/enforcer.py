@@ -6,6 +6,7 @@ failed step, or a `check` that finds external changes, is followed by a full `sy
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from windlass import Clock, NetworkDriverError, Obj
@@ -21,7 +22,7 @@ from windlass_hostagent.pod_fields import pod_ips
 from windlass_hostagent.policies.dns import DnsRules
 from windlass_hostagent.policies.plan import LocalPod, plan_policy, yield_to
 from windlass_kinds.rules.isolation import ISOLATION_POLICY, is_default_policy
-from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL
+from windlass_kinds.rules.policy_peers import POLICY_LABEL, peer_keys, published_peer
 
 if TYPE_CHECKING:
     from windlass.client import Informer
@@ -44,15 +45,14 @@ class PolicySources(NamedTuple):
     pods: Informer
 
 
-def peer_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
-    """Return the index key of the policy and peer that a slice was published for.
+def _readers(endpoint_slice: Mapping[str, Any]) -> list[str]:
+    """Return the index key of a slice: its peer's key, and the uid of its policy unless it is shared."""
+    return [f"{key}/{labels_of(endpoint_slice).get(POLICY_LABEL, '')}" for key in published_peer(endpoint_slice)]
 
-    Only policies in its namespace count.
-    """
-    labels = labels_of(endpoint_slice)
-    if POLICY_LABEL not in labels or PEER_LABEL not in labels:
-        return []
-    return [f"{endpoint_slice['metadata']['namespace']}/{labels[POLICY_LABEL]}/{labels[PEER_LABEL]}"]
+
+def _readable(policy: Mapping[str, Any]) -> list[str]:
+    """Return the index keys of the slices that a policy reads."""
+    return [f"{key}/{uid}" for key in peer_keys(policy) for uid in ("", policy["metadata"]["uid"])]
 
 
 def _pod_selection(policy: Mapping[str, Any]) -> list[Selection]:
@@ -92,7 +92,8 @@ class PolicyEnforcer:
         self._check_at = 0.0
         self._lock = asyncio.Lock()
         self._failures = 0
-        sources.slices.add_index(PEER_INDEX, peer_of)
+        sources.slices.add_index(PEER_INDEX, _readers)
+        sources.policies.add_index(PEER_INDEX, _readable)
         sources.policies.add_selector_index(POD_INDEX, _pod_selection)
         sources.policies.on_event(lambda _, old, new: self._mark(namespaced_name(obj) for obj in (old, new) if obj))
         sources.slices.on_event(self._on_slice)
@@ -106,10 +107,8 @@ class PolicyEnforcer:
             self._wake.set()
 
     def _on_slice(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        for endpoint_slice in (old, new):
-            if endpoint_slice is not None and peer_of(endpoint_slice):
-                owners = endpoint_slice["metadata"].get("ownerReferences") or ()
-                self._mark((endpoint_slice["metadata"]["namespace"], owner["name"]) for owner in owners)
+        for key in {key for endpoint_slice in (old, new) if endpoint_slice for key in _readers(endpoint_slice)}:
+            self._mark(map(namespaced_name, self._sources.policies.by_index(PEER_INDEX, key)))
 
     def _on_pod(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         if old is None or new is None or _policy_inputs(old) != _policy_inputs(new):
@@ -259,13 +258,16 @@ class PolicyEnforcer:
         local = {uid: local for uid, local in self._attached.items() if local.pod["metadata"]["namespace"] == key[0]}
         for pod in self._sources.pods.list(key[0]):
             local[pod["metadata"]["uid"]] = LocalPod(pod, self._addresses(pod))
-        uid = policy["metadata"]["uid"]
-        state = plan_policy(
-            policy, local.values(), lambda peer: self._sources.slices.by_index(PEER_INDEX, f"{key[0]}/{uid}/{peer}")
-        )
+        state = plan_policy(policy, local.values(), partial(self._slices_of, policy))
         if state is None or self._dns is None:
             return state
         return self._dns.add_to(state, policy)
+
+    def _slices_of(self, policy: Obj, peer_name: str) -> list[Obj]:
+        """Return a peer's shared slices and the policy's copies. The controller replaces one kind with the other."""
+        metadata = policy["metadata"]
+        keys = (f"{metadata['namespace']}/{peer_name}/{uid}" for uid in ("", metadata["uid"]))
+        return [found for key in keys for found in self._sources.slices.by_index(PEER_INDEX, key)]
 
     def _states(
         self, keys: Iterable[PolicyKey], applied: Mapping[PolicyKey, PolicyState]

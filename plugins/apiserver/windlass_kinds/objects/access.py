@@ -22,7 +22,17 @@ from windlass_kinds.rules.isolation import (
     isolation_policy,
 )
 from windlass_kinds.rules.policy_dns import DnsPeer
-from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
+from windlass_kinds.rules.policy_peers import (
+    PEER_LABEL,
+    POLICY_LABEL,
+    PUBLISHER_LABELS,
+    SHARED_PEERS,
+    PodPeer,
+    all_pod_peers,
+    peer_key,
+    peer_keys,
+    published_peer,
+)
 from windlass_kinds.rules.role_aggregation import aggregated_rules
 
 __all__ = [
@@ -32,6 +42,8 @@ __all__ = [
     "ISOLATION_POLICY",
     "PEER_LABEL",
     "POLICY_LABEL",
+    "PUBLISHER_LABELS",
+    "SHARED_PEERS",
     "SHARED_WITH",
     "DnsPeer",
     "PodPeer",
@@ -46,6 +58,9 @@ __all__ = [
     "is_writers_binding",
     "isolation_of",
     "isolation_policy",
+    "peer_key",
+    "peer_keys",
+    "published_peer",
     "service_name_for",
     "shared_hosts",
     "subject_of",

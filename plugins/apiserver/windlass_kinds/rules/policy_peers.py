@@ -1,7 +1,7 @@
 """Publish and look up the peer pods of a NetworkPolicy. Pure.
 
 A node may not read the pods of other nodes, but it may read EndpointSlices. A controller therefore publishes the
-addresses behind each selector as EndpointSlices that the policy owns and that carry these labels.
+addresses behind each selector as EndpointSlices with these labels. All policies of a namespace share them.
 """
 
 import hashlib
@@ -14,9 +14,13 @@ from windlass.apimachinery.names import COMPOSE_PROJECT_LABEL
 from windlass.apimachinery.types import ObjView
 
 POLICY_LABEL = "networking.windlass.dev/policy-uid"
-"""On an EndpointSlice: the NetworkPolicy whose peer it lists."""
+"""On an EndpointSlice: the only NetworkPolicy that it is for. An agent without `SHARED_PEERS` reads no others."""
 PEER_LABEL = "networking.windlass.dev/peer"
 """On an EndpointSlice: the peer that it lists."""
+PUBLISHER_LABELS = {"endpointslice.kubernetes.io/managed-by": "networkpolicy-controller.windlass.dev"}
+"""A Service passes its labels on to its slices, but not this one."""
+SHARED_PEERS = "SharedPolicyPeers"
+"""In `status.declaredFeatures` of a node that reads the slices without `POLICY_LABEL`."""
 _COMPOSE_NETWORK = "external.network.compose.windlass.dev/"
 """Begins the label that the members of a Compose network have in all projects."""
 
@@ -77,6 +81,24 @@ def all_pod_peers(policy: ObjView) -> Iterator[PodPeer]:
         if direction.capitalize() in (spec.get("policyTypes") or ()):
             for rule in spec.get(direction) or ():
                 yield from pod_peers(rule, direction)
+
+
+def peer_key(namespace: str, peer: PodPeer) -> str:
+    """Return the key of a peer of the policies in a namespace."""
+    return f"{namespace}/{peer.name}"
+
+
+def peer_keys(policy: ObjView) -> set[str]:
+    """Return the keys of a policy's peers."""
+    return {peer_key(policy["metadata"]["namespace"], peer) for peer in all_pod_peers(policy)}
+
+
+def published_peer(endpoint_slice: ObjView) -> list[str]:
+    """Return the key of the peer that a slice lists, if it lists one."""
+    labels = labels_of(endpoint_slice)
+    if PEER_LABEL not in labels or not PUBLISHER_LABELS.items() <= labels.items():
+        return []
+    return [f"{endpoint_slice['metadata']['namespace']}/{labels[PEER_LABEL]}"]
 
 
 def closes_node(policy: ObjView) -> bool:

@@ -68,7 +68,9 @@ class SliceOwner:
 
     def new_slice(self, family: str, ports: PortSet, endpoints: Sequence[Obj]) -> Obj:
         """Build a slice."""
-        place = {"generateName": f"{self.obj['metadata']['name']}-", "namespace": self.obj["metadata"]["namespace"]}
+        name = self.obj["metadata"]["name"]
+        namespace = self.obj["metadata"].get("namespace") or name  # the owner may be the Namespace
+        place = {"generateName": f"{name}-", "namespace": namespace}
         return {
             "apiVersion": "discovery.k8s.io/v1",
             "kind": "EndpointSlice",

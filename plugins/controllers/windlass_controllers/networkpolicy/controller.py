@@ -1,37 +1,31 @@
 """Publishes the addresses behind every NetworkPolicy's selectors, for the nodes that enforce it."""
 
+import math
 from collections.abc import Iterable, Mapping
 
 from windlass import Obj, ObjView
 from windlass.aio import each
-from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
-from windlass.client import own_key, split_key
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, NODES, PODS
+from windlass.client import split_key
 from windlass.controllers.batches import POD_COST, compute
 from windlass.controllers.keyed import KeyedController
 from windlass.objects import Selection, from_label_selector, is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.endpointslice.plan import SliceOwner, SlicePlan
 from windlass_controllers.endpointslice.writer import SliceWriter
-from windlass_controllers.networkpolicy.plan import PeerSelection, plan_policy
-from windlass_kinds.objects.access import POLICY_LABEL, all_pod_peers
+from windlass_controllers.networkpolicy.copies import Copies, reads_only_copies
+from windlass_controllers.networkpolicy.plan import PeerSelection, copy_owner, plan_peer, shared_owner
+from windlass_kinds.objects.access import POLICY_LABEL, PodPeer, all_pod_peers, peer_key, peer_keys, published_peer
 
-POLICY_INDEX = "policy"
+KEY_INDEX = "peer-key"
 NAMESPACE_INDEX = "reach"
 PEER_INDEX = "peer"
-ANYWHERE = "*"
 
 
-def policy_of(endpoint_slice: ObjView) -> list[str]:
-    """Return the key of the policy that a slice belongs to."""
-    metadata = endpoint_slice["metadata"]
-    if POLICY_LABEL not in labels_of(endpoint_slice):
-        return []
-    return [f"{metadata['namespace']}/{owner['name']}" for owner in metadata.get("ownerReferences") or ()]
-
-
-def peer_namespaces(policy: ObjView) -> set[str]:
-    """Return the namespaces that a policy's peers can be in: its own, or `ANYWHERE`."""
+def keys_with_namespace_selectors(policy: ObjView) -> set[str]:
+    """Return the keys of a policy's peers that depend on the labels of namespaces."""
     own = policy["metadata"]["namespace"]
-    return {own if peer.namespace_selector is None else ANYWHERE for peer in all_pod_peers(policy)}
+    return {peer_key(own, peer) for peer in all_pod_peers(policy) if peer.namespace_selector is not None}
 
 
 def peer_selections(policy: ObjView) -> list[Selection]:
@@ -44,7 +38,7 @@ def peer_selections(policy: ObjView) -> list[Selection]:
 
 
 class NetworkPolicyController(KeyedController):
-    """A key is one policy. It is planned only when the cache shows all earlier writes."""
+    """A key is one peer of a namespace's policies. It is planned only when the cache shows all earlier writes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("networkpolicy", context)
@@ -53,68 +47,76 @@ class NetworkPolicyController(KeyedController):
         self._pods = informers.informer(PODS)
         self._namespaces = informers.informer(NAMESPACES)
         self._slices = informers.informer(ENDPOINTSLICES)
-        self._policies.add_index(NAMESPACE_INDEX, peer_namespaces)
+        nodes = informers.informer(NODES)
+        self._policies.add_index(KEY_INDEX, peer_keys)
+        self._policies.add_index(NAMESPACE_INDEX, keys_with_namespace_selectors)
         self._policies.add_selector_index(PEER_INDEX, peer_selections)
-        self._slices.add_index(POLICY_INDEX, policy_of)
+        self._slices.add_index(KEY_INDEX, published_peer)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
-        self.loop.feed(self._policies, own_key)
-        self.loop.feed(self._pods, self._policies_of_pod, among=self._policies)
-        self.loop.feed(self._namespaces, lambda _: self._policies_with_namespace_selectors())
-        self.loop.feed(self._slices, policy_of)
+        self._copies = Copies(nodes, self._slices, context.clock)
+        self.loop.feed(self._policies, peer_keys)
+        self.loop.feed(self._pods, self._peers_of_pod, among=self._policies)
+        self.loop.feed(self._namespaces, lambda _: list(self._policies.index_values(NAMESPACE_INDEX)))
+        self.loop.feed(self._slices, published_peer)
+        self.loop.feed(nodes, self._peers_copied_for, among=self._policies, optional=True, relevant=reads_only_copies)
 
     def _labels(self, names: Iterable[str]) -> dict[str, Mapping[str, str]]:
         found = filter(None, (self._namespaces.get("", name) for name in names))
         return {namespace["metadata"]["name"]: labels_of(namespace) for namespace in found}
 
-    async def _candidates(self, policy: Obj) -> tuple[list[Obj], set[str]]:
-        """Return pods that include all of a policy's peers, and their namespaces."""
-        found: dict[str, Obj] = {}
-        namespaces: set[str] = set()
-        for peer, selection in zip(all_pod_peers(policy), peer_selections(policy), strict=True):
-            names = selection.namespaces
-            if names is None:
-                selected = self._namespaces.select(Selection(from_label_selector(peer.namespace_selector)))
-                names = {obj["metadata"]["name"] for obj in selected}
-            async for pod in each(await self._pods.select_in_slices(Selection(selection.selector, names)), POD_COST):
-                found[pod["metadata"]["uid"]] = pod
-                namespaces.add(pod["metadata"]["namespace"])
-        return list(found.values()), namespaces
+    async def _candidates(self, namespace: str, peer: PodPeer) -> tuple[list[Obj], set[str]]:
+        """Return pods that include all those of a peer, and their namespaces."""
+        names = {namespace}
+        if peer.namespace_selector is not None:
+            selected = self._namespaces.select(Selection(from_label_selector(peer.namespace_selector)))
+            names = {obj["metadata"]["name"] for obj in selected}
+        pods = await self._pods.select_in_slices(Selection(from_label_selector(peer.pod_selector), names))
+        return pods, {pod["metadata"]["namespace"] async for pod in each(pods, POD_COST)}
 
-    def _policies_of_pod(self, pod: Obj) -> list[str]:
-        """Return the policies that a pod is a peer of."""
+    def _peers_of_pod(self, pod: Obj) -> list[str]:
+        """Return the keys of the peers that select a pod."""
         name = pod["metadata"]["namespace"]
         near = self._policies.selecting(PEER_INDEX, name, pod["metadata"].get("labels"))
+        peers = {
+            peer_key(policy["metadata"]["namespace"], peer): peer for policy in near for peer in all_pod_peers(policy)
+        }
         labels = self._labels([name] if near else [])
-        return [
-            key
-            for policy in near
-            if any(
-                PeerSelection(peer, policy["metadata"]["namespace"], labels).selects(pod)
-                for peer in all_pod_peers(policy)
-            )
-            for key in own_key(policy)
-        ]
+        return [key for key, peer in peers.items() if PeerSelection(peer, split_key(key)[0], labels).selects(pod)]
 
-    def _policies_with_namespace_selectors(self) -> list[str]:
-        return [key for policy in self._policies.by_index(NAMESPACE_INDEX, ANYWHERE) for key in own_key(policy)]
+    def _peers_copied_for(self, node: Obj) -> list[str]:
+        return list(self._policies.index_values(KEY_INDEX)) if reads_only_copies(node) else []
 
     async def reconcile(self, key: str) -> float | None:
-        """Reconcile one policy's slices. The garbage collector removes those of a deleted policy."""
-        namespace, name = split_key(key)
-        policy = self._policies.get(namespace, name)
-        if policy is None or is_being_deleted(policy):
-            self._writer.expected.forget(key)
-            return None
+        """Reconcile one peer's slices."""
         if not self._writer.expected.are_met(key):
             return 1.0
-        uid = policy["metadata"]["uid"]
+        copy_seconds = self._copies.seconds_left()
+        plan = await self._plan(key, with_copies=copy_seconds > 0)
+        await self._writer.write(key, split_key(key)[0], plan)
+        return copy_seconds if 0 < copy_seconds < math.inf else None
+
+    async def _plan(self, key: str, *, with_copies: bool) -> SlicePlan:
+        namespace, name = split_key(key)
+        policies = self._policies.by_index(KEY_INDEX, key)
+        # The garbage collector removes their copies, and would do so again if they were replaced.
+        leaving = {policy["metadata"]["uid"] for policy in policies if is_being_deleted(policy)}
         existing = [
             endpoint_slice
-            for endpoint_slice in self._slices.by_index(POLICY_INDEX, key)
-            if endpoint_slice["metadata"]["labels"][POLICY_LABEL] == uid and not is_being_deleted(endpoint_slice)
+            for endpoint_slice in self._slices.by_index(KEY_INDEX, key)
+            if labels_of(endpoint_slice).get(POLICY_LABEL) not in leaving and not is_being_deleted(endpoint_slice)
         ]
-        pods, namespaces = await self._candidates(policy)
-        plan = await compute(plan_policy, policy, pods, self._labels(namespaces), existing)
-        del pods, existing  # so that the informers free replaced objects one by one
-        await self._writer.write(key, namespace, plan)
-        return None
+        if not policies:
+            return SlicePlan(delete=existing)
+        peer = next(peer for peer in all_pod_peers(policies[0]) if peer.name == name)
+        if with_copies:
+            owners = [copy_owner(policy, peer) for policy in policies if not is_being_deleted(policy)]
+        else:
+            owners = [await self._shared_owner(namespace, peer)]
+        pods, namespaces = await self._candidates(namespace, peer)
+        selection = PeerSelection(peer, namespace, self._labels(namespaces))
+        return await compute(plan_peer, selection, pods, owners, existing)
+
+    async def _shared_owner(self, name: str, peer: PodPeer) -> SliceOwner:
+        # The cache of the policies may be ahead of that of the namespaces.
+        namespace = self._namespaces.get("", name) or await self._client.get(NAMESPACES, name)
+        return shared_owner(namespace, peer)

@@ -3,19 +3,18 @@
 from collections.abc import Iterable, Mapping, Sequence
 
 from windlass import Obj, ObjView
-from windlass.objects import from_label_selector
+from windlass.objects import from_label_selector, labels_of
 from windlass_controllers.endpointslice.desired import FAMILIES, PortSet, addresses_of, named_ports_of
-from windlass_controllers.endpointslice.plan import MANAGED_BY, SliceOwner, SlicePlan, plan_slices
+from windlass_controllers.endpointslice.plan import SliceOwner, SlicePlan, plan_slices
 from windlass_controllers.pods import phase_of
-from windlass_kinds.objects.access import HAS_USERS, PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
-
-MANAGER = "networkpolicy-controller.windlass.dev"
+from windlass_kinds.objects.access import HAS_USERS, PEER_LABEL, POLICY_LABEL, PUBLISHER_LABELS, PodPeer
 
 
 class PeerSelection:
     """A policy's selection, prepared for matching many pods. `namespaces` has each namespace's labels by name."""
 
     def __init__(self, peer: PodPeer, own_namespace: str, namespaces: Mapping[str, Mapping[str, str]]) -> None:
+        self.peer = peer
         self._pods = from_label_selector(peer.pod_selector)
         if peer.namespace_selector is None:
             self._namespaces = {own_namespace}
@@ -48,39 +47,35 @@ def _endpoint(pod: ObjView, addresses: Sequence[str]) -> Obj:
     return {"addresses": list(addresses), "conditions": {}, "targetRef": reference}
 
 
-def plan_policy(
-    policy: ObjView,
-    pods: Iterable[ObjView],
-    namespaces: Mapping[str, Mapping[str, str]],
-    existing: Sequence[Obj],
+def shared_owner(namespace: ObjView, peer: PodPeer) -> SliceOwner:
+    """Return the owner of a peer's shared slices. It is no policy, so that deleting one does not affect the others."""
+    return SliceOwner(namespace, {**PUBLISHER_LABELS, PEER_LABEL: peer.name})
+
+
+def copy_owner(policy: ObjView, peer: PodPeer) -> SliceOwner:
+    """Return the owner of one policy's copy of a peer's slices."""
+    return SliceOwner(policy, {**PUBLISHER_LABELS, PEER_LABEL: peer.name, POLICY_LABEL: policy["metadata"]["uid"]})
+
+
+def plan_peer(
+    selection: PeerSelection, pods: Iterable[ObjView], owners: Sequence[SliceOwner], existing: Sequence[Obj]
 ) -> SlicePlan:
-    """Return the writes. `existing` are the policy's current slices."""
-    metadata = policy["metadata"]
-    peers = {peer.name: peer for peer in all_pod_peers(policy)}
-    plan = SlicePlan(
-        delete=[
-            endpoint_slice
-            for endpoint_slice in existing
-            if endpoint_slice["metadata"]["labels"].get(PEER_LABEL) not in peers
-        ]
-    )
-    known = list(pods)
-    for name, peer in sorted(peers.items()):
-        selection = PeerSelection(peer, metadata["namespace"], namespaces)
-        desired: dict[tuple[str, PortSet], list[Obj]] = {}
-        for pod in filter(selection.selects, known):
-            for family in FAMILIES:
-                addresses = addresses_of(pod, family)
-                if addresses:
-                    desired.setdefault((family, _ports_of(peer, pod)), []).append(_endpoint(pod, addresses))
-        owner = SliceOwner(policy, {MANAGED_BY: MANAGER, POLICY_LABEL: metadata["uid"], PEER_LABEL: name})
-        mine = [
-            endpoint_slice
-            for endpoint_slice in existing
-            if endpoint_slice["metadata"]["labels"].get(PEER_LABEL) == name
-        ]
-        part = plan_slices(owner, desired, mine, ())
+    """Return the writes after which each owner has a peer's addresses. `existing` are all slices of that peer."""
+    desired: dict[tuple[str, PortSet], list[Obj]] = {}
+    for pod in filter(selection.selects, pods):
+        for family in FAMILIES:
+            addresses = addresses_of(pod, family)
+            if addresses:
+                desired.setdefault((family, _ports_of(selection.peer, pod)), []).append(_endpoint(pod, addresses))
+    by_policy: dict[str | None, list[Obj]] = {}
+    for endpoint_slice in existing:
+        by_policy.setdefault(labels_of(endpoint_slice).get(POLICY_LABEL), []).append(endpoint_slice)
+    plan = SlicePlan()
+    for owner in owners:
+        part = plan_slices(owner, desired, by_policy.pop(owner.labels.get(POLICY_LABEL), []), ())
         plan.create += part.create
         plan.update += part.update
         plan.delete += part.delete
+    for unwanted in by_policy.values():
+        plan.delete += unwanted
     return plan

@@ -4,14 +4,15 @@ import asyncio
 
 import pytest
 
-from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, NODES, PODS
 from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.errors import HIDDEN_OBJECTS, ErrorDetails, FieldError, NetworkDriverError, NotFoundError
 from windlass.testing.policy import FakePolicies
+from windlass_controllers.networkpolicy import copies
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
 from windlass_kinds.rules.isolation import HAS_USERS
-from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers
+from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL, PUBLISHER_LABELS, SHARED_PEERS, all_pod_peers
 
 PODS_OF = {
     "web": ("default", "10.0.0.1", {"app": "web"}),
@@ -149,6 +150,76 @@ async def test_slices_are_deleted_with_their_policy(node):
     await node.cluster.eventually(none)
 
 
+def record_writes(cluster):
+    """Return a list that gets each change of a slice."""
+    writes = []
+    cluster.informers.informer(ENDPOINTSLICES).on_event(lambda kind, *_: writes.append(kind))
+    return writes
+
+
+async def test_policies_share_the_slices_of_a_peer(node):
+    writes = record_writes(node.cluster)
+    for number in range(10):
+        await node.policy(f"p{number}", **DB, ingress=[{"from": [DB]}])
+    await node.policy(**WEB, ingress=[{"from": [DB]}])
+    await node.settles("web", {"db"})
+    await node.cluster.client.delete(NETWORKPOLICIES, "p0", "default")
+    await node.cluster.client.patch(PODS, "spy", {"metadata": {"labels": {"app": "db"}}}, "default")
+    await node.settles("web", {"db", "spy"})
+    await node.settles("db", {"spy"})
+    assert writes == ["ADDED", "MODIFIED"]
+
+
+async def test_an_old_agent_has_a_copy_for_each_policy_and_no_change_drops_traffic(node, monkeypatch):
+    cluster = node.cluster
+    policies = [await node.policy(name, **WEB, ingress=[{"from": [DB]}]) for name in ("a", "b")]
+    await node.settles("web", {"db"})
+    slices = cluster.informers.informer(ENDPOINTSLICES)
+    everyone = {policy["metadata"]["uid"] for policy in policies}
+    seen = []
+
+    def readers():
+        return {found["metadata"]["labels"].get(POLICY_LABEL) for found in slices.list()}
+
+    async def report(features, expected):
+        status = {"nodeInfo": {"kubeletVersion": "v1.36.0+windlass.0.6.0"}, "declaredFeatures": features}
+        await cluster.client.patch(NODES, "n1", {"status": status}, subresource="status")
+
+        async def is_published():
+            return readers() == expected
+
+        await cluster.eventually(is_published)
+
+    slices.on_event(lambda *_: seen.append(readers()))
+    await report([], everyone)
+    await cluster.client.patch(PODS, "spy", {"metadata": {"labels": {"app": "db"}}}, "default")
+    await node.settles("web", {"db", "spy"})
+    monkeypatch.setattr(copies, "ROLLBACK_SECONDS", 0.05)
+    await report([SHARED_PEERS], {None})
+    assert all(None in found or found == everyone for found in seen)
+    await cluster.client.patch(PODS, "spy", {"metadata": {"labels": {"app": None}}}, "default")
+    await node.settles("web", {"db"})
+
+
+async def test_only_a_policys_own_copies_and_published_slices_admit_a_pod(cluster):
+    """The controller of 0.6.0 writes only copies, and leaves those of a deleted policy to the garbage collector."""
+    node = Node(cluster)
+    cluster.start(node.enforcer.run())
+    await node.start_pod("web")
+    policy = await node.policy(**WEB, ingress=[{"from": [DB]}])
+    peer = {PEER_LABEL: next(all_pod_peers(policy)).name}
+    for name, labels in {
+        "spy": peer,  # as a Service with that label would cause
+        "probe": peer | PUBLISHER_LABELS | {POLICY_LABEL: "deleted"},
+        "db": peer | PUBLISHER_LABELS | {POLICY_LABEL: policy["metadata"]["uid"]},
+    }.items():
+        content = {"addressType": "IPv4", "endpoints": [{"addresses": [PODS_OF[name][1]]}]}
+        await cluster.client.create(
+            ENDPOINTSLICES, {"metadata": {"name": name, "labels": labels}, **content}, "default"
+        )
+    await node.settles("web", {"db"})
+
+
 async def test_a_new_pod_is_isolated_before_it_starts(node):
     """Its address is known to nobody but its node yet."""
     await node.policy(podSelector={})
@@ -239,10 +310,10 @@ async def test_a_static_pod_is_isolated_regardless_of_its_api_object(node):
 
 
 async def test_slices_of_another_namespace_open_nothing(node):
-    """A Service's slices have its labels: whoever may make one anywhere can give them a policy's."""
+    """Whoever may create a slice anywhere can give it a peer's labels."""
     policy = await node.policy(podSelector=WEB["podSelector"], ingress=[{"from": [DB]}])
     await node.settles("web", {"db"})
-    labels = {POLICY_LABEL: policy["metadata"]["uid"], PEER_LABEL: next(all_pod_peers(policy)).name}
+    labels = {**PUBLISHER_LABELS, PEER_LABEL: next(all_pod_peers(policy)).name}
     forged = {
         "metadata": {"name": "f", "labels": labels},
         "addressType": "IPv4",

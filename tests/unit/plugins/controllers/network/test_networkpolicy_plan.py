@@ -2,7 +2,7 @@
 
 import pytest
 
-from windlass_controllers.networkpolicy.plan import plan_policy
+from windlass_controllers.networkpolicy.plan import PeerSelection, copy_owner, plan_peer, shared_owner
 from windlass_kinds.rules.policy_peers import PodPeer, all_pod_peers
 
 DB = {"matchLabels": {"app": "db"}}
@@ -27,8 +27,15 @@ def addresses(slices):
     return [endpoint["addresses"] for one in slices for endpoint in one["endpoints"]]
 
 
-def published(owner, pods):
-    created = plan_policy(owner, pods, {"default": {}}, []).create
+def plan(owner, pods, existing=(), *, with_copies=False):
+    (peer,) = all_pod_peers(owner)
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "uid": "n"}}
+    slice_owner = copy_owner(owner, peer) if with_copies else shared_owner(namespace, peer)
+    return plan_peer(PeerSelection(peer, "default", {"default": {}}), pods, [slice_owner], existing)
+
+
+def published(owner, pods, **options):
+    created = plan(owner, pods, **options).create
     return [{**one, "metadata": {**one["metadata"], "name": f"p-{n}"}} for n, one in enumerate(created)]
 
 
@@ -49,15 +56,24 @@ def test_a_named_port_is_published_only_for_its_protocol():
     assert found["ports"] == [{"name": "dns", "protocol": "UDP", "port": 53}]
 
 
-def test_slices_follow_the_pods_and_the_rules():
-    everyone = {"to": [{"podSelector": {}}]}
-    both, pods = policy(TO_DB, everyone), [pod("10.0.0.1")]
-    existing = published(both, pods)
-    unchanged = plan_policy(both, pods, {}, existing)
+def test_slices_follow_the_pods():
+    owner = policy(TO_DB)
+    pods = [pod("10.0.0.1")]
+    existing = published(owner, pods)
+    unchanged = plan(owner, pods, existing)
     assert (unchanged.create, unchanged.update, unchanged.delete) == ([], [], [])
-    assert addresses(plan_policy(both, [pod("10.0.0.2")], {}, existing).update) == [["10.0.0.2"]] * 2
-    assert len(plan_policy(both, [], {}, existing).delete) == 2
-    assert len(plan_policy(policy(TO_DB), pods, {}, existing).delete) == 1
+    assert addresses(plan(owner, [pod("10.0.0.2")], existing).update) == [["10.0.0.2"]]
+    assert plan(owner, [], existing).delete == existing
+
+
+def test_a_copy_has_the_labels_and_the_owner_that_the_preceding_release_reads():
+    (copy,) = published(policy(TO_DB), [pod("10.0.0.1")], with_copies=True)
+    assert copy["metadata"]["labels"] == {
+        "endpointslice.kubernetes.io/managed-by": "networkpolicy-controller.windlass.dev",
+        "networking.windlass.dev/policy-uid": "p",
+        "networking.windlass.dev/peer": PodPeer(DB, None).name,
+    }
+    assert [(owner["kind"], owner["name"]) for owner in copy["metadata"]["ownerReferences"]] == [("NetworkPolicy", "p")]
 
 
 @pytest.mark.parametrize(

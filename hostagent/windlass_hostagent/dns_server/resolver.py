@@ -13,6 +13,7 @@ data.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, labels_of
@@ -175,13 +176,8 @@ class Resolver:
 
     def _named(self, parts: Labels) -> ObjView | None:
         """Return the Service that stands for a name which no Service can have. The last part is the namespace."""
-        host = ".".join(parts[:-1])
-        if not host or any("." in part for part in parts):
-            return None
-        encoded = service_name_for(host)
-        if encoded == host:
-            return None
-        return self._view.service(parts[-1], encoded)
+        encoded = _encoded_name(parts)
+        return self._view.service(parts[-1], encoded) if encoded else None
 
     def _alias(self, name: Labels, service: ObjView) -> _Found:
         target = split_name(str(service["spec"].get("externalName") or ""))
@@ -243,6 +239,16 @@ class Resolver:
 
 
 _Found = tuple[list[Record], list[Record]] | None
+
+
+@lru_cache(maxsize=1)  # `resolve` and `service_of` both need it for one query
+def _encoded_name(parts: Labels) -> str:
+    """Return the name of the Service that would stand for a host and a namespace, or '' if the host needs none."""
+    host = ".".join(parts[:-1])
+    if not host or "." in "".join(parts):
+        return ""
+    encoded = service_name_for(host)
+    return "" if encoded == host else encoded
 
 
 def _host_records(name: Labels, targets: Sequence[Target]) -> _Found:

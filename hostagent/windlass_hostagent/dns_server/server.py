@@ -45,6 +45,7 @@ ADDRESS_TYPES = ("A", "AAAA")
 QUERIES = Counter(
     "windlass_dns_queries", "DNS queries answered: `upstream` if forwarded, otherwise `udp` or `tcp`", ["source"]
 )
+UDP_QUERIES = QUERIES.labels("udp")
 DROPPED = Counter("windlass_dns_dropped", "DNS messages dropped without a response, by reason", ["reason"])
 
 
@@ -88,7 +89,7 @@ class DnsServer:
         known = self._responses.get((data[2:], scope))
         reply = self._respond_locally(data, scope) if known is None else data[:2] + known
         if isinstance(reply, bytes):
-            QUERIES.labels("udp").inc()
+            UDP_QUERIES.inc()
         return reply
 
     def _respond_locally(self, data: bytes, scope: Scope | None) -> bytes | Question | None:
@@ -138,12 +139,11 @@ class DnsServer:
         if not answer.records and answer.code in (NOERROR, NXDOMAIN):
             return pack_negative(question, answer.code, self._soa)
         zone = self._resolver.zone
-        qname = question.request.q.qname
         records = list(answer.records)
         random.shuffle(records)
 
         def written(items: Sequence[Record]) -> list[Any]:
-            return [resource_record(item, zone.ttl, qname, question.labels) for item in items]
+            return [resource_record(item, zone.ttl, question.name, question.labels) for item in items]
 
         return pack(
             question,
@@ -188,7 +188,6 @@ class DnsServer:
     def _pack_chain(
         self, question: Question, chain: Sequence[Record], code: int, upstream: Sequence[Any] = ()
     ) -> bytes:
-        qname = question.request.q.qname
         ttl = self._resolver.zone.ttl
-        answers = [*(resource_record(record, ttl, qname, question.labels) for record in chain), *upstream]
+        answers = [*(resource_record(record, ttl, question.name, question.labels) for record in chain), *upstream]
         return pack(question, code, answers=answers, authoritative=True)

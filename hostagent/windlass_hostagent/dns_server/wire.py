@@ -1,17 +1,19 @@
-"""Encodes and parses DNS messages with dnslib, and reads single fields without a full parse."""
+"""Encodes DNS messages with dnslib, and reads queries and single fields without a full parse."""
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import islice
-from typing import Any
+from typing import Any, NamedTuple
 
-from dnslib import CNAME, EDNS0, QTYPE, RDMAP, RR, SOA, DNSBuffer, DNSHeader, DNSLabelError, DNSRecord
+from dnslib import CNAME, EDNS0, QTYPE, RDMAP, RR, SOA, DNSBuffer, DNSHeader, DNSLabelError, DNSQuestion, DNSRecord
 
 from windlass_hostagent.dns_server.records import FORMERR, NOERROR, NOTIMP, REFUSED, SERVFAIL, Labels, Record
 
 HEADER = struct.Struct("!HHHHHH")
 HEADER_SIZE = 12
+TYPE_AND_CLASS = struct.Struct("!HH")
+LONGEST_LABEL = 63
+LONGEST_NAME = 255
 RESPONSE_BIT = 0x8000
 AUTHORITATIVE_BIT = 0x0400
 TRUNCATED_BIT = 0x0200
@@ -35,12 +37,15 @@ BAD_VERSION_HIGH = 1
 REFUSED_TYPES = ("ANY", "AXFR", "IXFR", "MAILA", "MAILB")
 
 
-@dataclass(frozen=True, slots=True)
-class Question:
-    """A parsed query. `limit` is the largest datagram that the client accepts."""
+class Question(NamedTuple):
+    """A parsed query. `limit` is the largest datagram that the client accepts.
+
+    `end` is the offset after the question. `name` has the labels as the client wrote them.
+    """
 
     data: bytes
-    request: Any
+    end: int
+    name: Sequence[bytes]
     labels: Labels
     type: str
     limit: int
@@ -66,7 +71,7 @@ def parse_question(data: bytes) -> Question:
     """Parse a query. Raises RejectedQueryError unless it is a standard query with one question of class IN."""
     if len(data) < HEADER_SIZE:
         raise RejectedQueryError
-    _, flags, questions, answers, _, _ = HEADER.unpack_from(data)
+    _, flags, questions, answers, authority, additional = HEADER.unpack_from(data)
     # Replying to a response could start a loop between two servers.
     if flags & RESPONSE_BIT:
         raise RejectedQueryError
@@ -75,37 +80,57 @@ def parse_question(data: bytes) -> Question:
     if questions != 1 or answers or len(data) > LARGEST_QUESTION:
         raise RejectedQueryError(header_reply(data, FORMERR))
     try:
-        request = DNSRecord.parse(data)
-        queried = request.q
-        labels = tuple(label.decode("ascii", "backslashreplace").lower() for label in queried.qname.label)
-    except Exception as error:  # any parser error results in FORMERR
+        name, end = _read_name(data)
+        number, query_class = TYPE_AND_CLASS.unpack_from(data, end)
+        options = _edns_options(data) if authority or additional else None
+    except (ValueError, IndexError, struct.error) as error:
         raise RejectedQueryError(header_reply(data, FORMERR)) from error
-    options = next((rr for rr in request.ar if rr.rtype == OPT), None)
-    # An OPT record stores the EDNS version in its TTL field, and the client's UDP size in its class field.
-    if options is not None and (options.ttl >> 16) & 0xFF:
-        reply = new_reply(request, NOERROR, authoritative=False)
+    labels = tuple([label.decode("ascii", "backslashreplace").lower() for label in name])
+    kind = QTYPE.forward.get(number) or str(number)
+    size, version = options or (PLAIN_SIZE, 0)
+    limit = min(max(PLAIN_SIZE, size), LARGEST_UDP)
+    question = Question(data, end + TYPE_AND_CLASS.size, name, labels, kind, limit, options is not None)
+    if version:
+        reply = new_reply(question, NOERROR, authoritative=False)
         reply.add_ar(EDNS0(udp_len=LARGEST_UDP, ext_rcode=BAD_VERSION_HIGH))
         raise RejectedQueryError(bytes(reply.pack()))
-    kind = str(QTYPE.get(queried.qtype, queried.qtype))
-    question = Question(
-        data,
-        request,
-        labels,
-        kind,
-        min(max(PLAIN_SIZE, options.rclass), LARGEST_UDP) if options is not None else PLAIN_SIZE,
-        options is not None,
-    )
-    if queried.qclass != CLASS_IN or kind in REFUSED_TYPES:
+    if query_class != CLASS_IN or kind in REFUSED_TYPES:
         raise RejectedQueryError(pack(question, REFUSED))
     return question
 
 
-def new_reply(request: Any, code: int, *, authoritative: bool) -> Any:
+def _read_name(data: bytes) -> tuple[list[bytes], int]:
+    """Return the labels of the queried name, and its end. Raises ValueError or IndexError.
+
+    dnslib's parser would take over half of a query's time. The first name of a message cannot be compressed.
+    """
+    labels = []
+    at = HEADER_SIZE
+    while length := data[at]:
+        if length > LONGEST_LABEL:
+            raise ValueError("a label is too long")
+        labels.append(data[at + 1 : at + 1 + length])
+        at += 1 + length
+    end = at + 1
+    if end - HEADER_SIZE > LONGEST_NAME:
+        raise ValueError("the name is too long")
+    return labels, end
+
+
+def _edns_options(data: bytes) -> tuple[int, int] | None:
+    """Return the client's UDP size and EDNS version, or None without EDNS. Raises IndexError or struct.error."""
+    # An OPT record stores the size in its class field, and the version in the second byte of its TTL field.
+    found = [(int.from_bytes(data[ttl - 2 : ttl]), data[ttl + 1]) for kind, ttl, _ in _records(data) if kind == OPT]
+    return found[0] if found else None
+
+
+def new_reply(question: Question, code: int, *, authoritative: bool) -> Any:
     """Return a reply that has only the header and the question."""
-    header = DNSHeader(
-        id=request.header.id, bitmap=0, qr=1, aa=int(authoritative), rd=request.header.rd, ra=1, rcode=code
-    )
-    return DNSRecord(header, q=request.q)
+    identity, flags = HEADER.unpack_from(question.data)[:2]
+    recursion = int(bool(flags & RECURSION_DESIRED_BIT))
+    header = DNSHeader(id=identity, bitmap=0, qr=1, aa=int(authoritative), rd=recursion, ra=1, rcode=code)
+    type_and_class = TYPE_AND_CLASS.unpack_from(question.data, question.end - TYPE_AND_CLASS.size)
+    return DNSRecord(header, q=DNSQuestion(question.name, *type_and_class))
 
 
 def _data(record: Record) -> Any:
@@ -135,7 +160,7 @@ def pack(
 
     It is SERVFAIL if a name is too long for DNS, as an ExternalName may be.
     """
-    reply = new_reply(question.request, code, authoritative=authoritative)
+    reply = new_reply(question, code, authoritative=authoritative)
     reply.add_answer(*answers)
     options = [EDNS0(udp_len=LARGEST_UDP)] if question.edns else []
     reply.ar = [*additional, *options]
@@ -166,7 +191,7 @@ def pack_negative(question: Question, code: int, soa: bytes) -> bytes:
     identity, flags = HEADER.unpack_from(data)[:2]
     flags = flags & RECURSION_DESIRED_BIT | RESPONSE_BIT | AUTHORITATIVE_BIT | RECURSION_AVAILABLE_BIT | code
     header = HEADER.pack(identity, flags, 1, 0, 1, int(question.edns))
-    return header + data[HEADER_SIZE : question_end(data)] + soa + (OPTIONS if question.edns else b"")
+    return header + data[HEADER_SIZE : question.end] + soa + (OPTIONS if question.edns else b"")
 
 
 def fit(question: Question, packed: bytes, *, tcp: bool = False) -> bytes:

@@ -5,6 +5,7 @@ import ipaddress
 import random
 import socket
 import struct
+from unittest.mock import Mock
 
 import pytest
 from dnslib import EDNS0, QTYPE, DNSHeader, DNSQuestion, DNSRecord
@@ -235,6 +236,29 @@ def test_silence_and_errors_for_what_is_no_question(server):
     assert DNSRecord.parse(server.respond_now(chaos)).header.rcode == 5
     two = DNSRecord(DNSHeader(id=1), questions=[DNSQuestion("a.b"), DNSQuestion("c.d")])
     assert DNSRecord.parse(server.respond_now(bytes(two.pack()))).header.rcode == 1
+
+
+@pytest.mark.parametrize(
+    ("labels", "code"),
+    [([b"a" * 63] * 3 + [b"a" * 47], 3), ([b"a" * 63] * 3 + [b"a" * 48], 1), ([b"a" * 64], 1)],
+    ids=["longest", "long name", "long label"],
+)
+def test_the_length_of_a_name_is_limited(server, labels, code):
+    name = b"".join(bytes([len(label)]) + label for label in [*labels, b"cluster", b"local", b""])
+    assert server.respond_now(query("a.b")[:12] + name + b"\0\1\0\1")[3] & 15 == code
+
+
+def test_a_compressed_name_and_a_truncated_option_are_format_errors(server):
+    assert server.respond_now(query("a.b")[:12] + b"\xc0\x0c\0\1\0\1")[3] & 15 == 1
+    assert server.respond_now(query(f"web.shop.{SVC}", size=4096)[:-1])[3] & 15 == 1
+
+
+def test_a_missing_name_is_hashed_once_and_needs_no_dnslib(server, monkeypatch):
+    hashed = Mock(return_value="other")
+    monkeypatch.setattr("windlass_hostagent.dns_server.resolver.service_name_for", hashed)
+    monkeypatch.setattr("windlass_hostagent.dns_server.wire.DNSRecord", None)
+    assert server.respond_now(query(f"once.example.com.shop.{SVC}", size=4096))[3] & 15 == 3
+    hashed.assert_called_once_with("once.example.com")
 
 
 def test_only_the_cluster_may_query(server):

@@ -3,6 +3,9 @@
 The subprotocols: `v5.channel.k8s.io` and `v4.channel.k8s.io` (binary; v5 can also close a stream: 255 and its number),
 `v4.base64.channel.k8s.io` (text: a digit, then base64), and `channel.k8s.io` and `base64.channel.k8s.io`, whose error
 channel carries plain text instead of a Status. Pure.
+
+`SERIAL_FORWARD` is Windlass's own: version 4 of port-forward, for one connection after another. The agent closes
+channel 0 when a connection has ended. The client then sends `NEXT`, and the agent repeats that if it accepts another.
 """
 
 import base64
@@ -15,6 +18,7 @@ import orjson
 from windlass.errors import BadRequestError, WindlassError
 
 STDIN, STDOUT, STDERR, ERROR, RESIZE = range(5)
+NEXT = 254
 CLOSE = 255
 V5 = "v5.channel.k8s.io"
 V4 = "v4.channel.k8s.io"
@@ -23,6 +27,7 @@ OLD = "channel.k8s.io"
 OLD_BASE64 = "base64.channel.k8s.io"
 REMOTE_COMMAND = (V5, V4, V4_BASE64, OLD, OLD_BASE64)
 SPDY_TUNNEL = "SPDY/3.1+portforward.k8s.io"
+SERIAL_FORWARD = "serial.portforward.windlass.dev"
 PORT_FORWARD = (SPDY_TUNNEL, V4, V4_BASE64)
 Message = bytes | str
 

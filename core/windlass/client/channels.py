@@ -78,11 +78,13 @@ class Channels:
 
 
 @asynccontextmanager
-async def open_channels(client: Client, path: str, params: Sequence[tuple[str, str]]) -> AsyncIterator[Channels]:
-    """Open a WebSocket to a subresource of a pod. Raises ApiError."""
+async def open_channels(
+    client: Client, path: str, params: Sequence[tuple[str, str]], *, protocols: Sequence[str] = (V5, V4)
+) -> AsyncIterator[Channels]:
+    """Open a WebSocket to a subresource of a pod, with the first of `protocols` that it knows. Raises ApiError."""
     assert isinstance(client.transport, _OpensWebSockets)
     request = HttpRequest("GET", path, params, {"User-Agent": client.user_agent})
-    async with client.transport.websocket(request, (V5, V4)) as socket:  # port-forward has no version 5
+    async with client.transport.websocket(request, protocols) as socket:
         yield Channels(socket)
 
 

@@ -113,6 +113,11 @@ class PodManager:
         uids = {meta["uid"] for meta in metas if meta["name"] == name and meta["namespace"] == namespace}
         return [sandbox_id for sandbox_id, uid in self._by_sandbox.items() if uid in uids]
 
+    def is_staying(self, sandbox_id: str) -> bool:
+        """Return whether a sandbox's pod has neither terminated nor been deleted."""
+        worker = self._workers.get(self._by_sandbox.get(sandbox_id, ""))
+        return worker is not None and worker.is_active and not worker.pod["metadata"].get("deletionTimestamp")
+
     def on_event(self, event_type: str, old: Obj | None, new: Obj | None) -> None:
         """Handle an informer event without blocking.
 

@@ -80,6 +80,10 @@ class Lookup:
                 return not spec_of(known, container).get("stdinOnce")
         return False
 
+    def is_staying(self, sandbox: SandboxStatus) -> bool:
+        """Return whether a sandbox's pod has neither terminated nor been deleted."""
+        return self._pods.is_staying(sandbox.id)
+
     async def ready_sandbox(self, namespace: str, pod: str, uid: str = "") -> SandboxStatus:
         """Return a pod's sandbox. Raises NotFoundError when the pod does not run here."""
         found = [

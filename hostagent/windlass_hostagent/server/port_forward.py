@@ -2,11 +2,11 @@
 
 import asyncio
 import struct
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from windlass.aio import first
-from windlass.apimachinery.channels import CLOSE, ChannelError, Codec
+from windlass.apimachinery.channels import CLOSE, NEXT, SERIAL_FORWARD, ChannelError, Codec
 from windlass.errors import BadRequestError
 from windlass.logs import get_logger
 from windlass.serving.spdy.frames import FrameError, ResetCode
@@ -79,14 +79,16 @@ class ChannelForward:
 
     async def _receive_input(self) -> None:
         while (message := await self._peer.receive()) is not None:
-            channel, data = self._codec.decode(message)
-            is_end = channel == CLOSE and len(data) == 1
-            index, errors = divmod(data[0] if is_end else channel, 2)
-            if index >= len(self._connections):
-                raise ChannelError(f"received a message on unknown channel {channel}")
-            if not errors:
-                connection = self._connections[index]
-                await (connection.put_end() if is_end else connection.put(data))
+            await self._handle(*self._codec.decode(message))
+
+    async def _handle(self, channel: int, data: bytes) -> None:
+        is_end = channel == CLOSE and len(data) == 1
+        index, errors = divmod(data[0] if is_end else channel, 2)
+        if index >= len(self._connections):
+            raise ChannelError(f"received a message on unknown channel {channel}")
+        if not errors:
+            connection = self._connections[index]
+            await (connection.put_end() if is_end else connection.put(data))
 
     def _connection(self, index: int, port: int) -> ForwardedConnection:
         async def send_data(data: bytes, _last: bool) -> None:  # noqa: FBT001 - the shape of SendData
@@ -98,6 +100,38 @@ class ChannelForward:
                 await self._peer.send(self._codec.encode(2 * index + 1, message.encode()))
 
         return ForwardedConnection(port, send_data=send_data, send_error=send_error)
+
+
+class SerialForward(ChannelForward):
+    """Forwards one connection after another, which saves each of them two TLS handshakes.
+
+    It accepts no further one unless `is_staying`, so that the client chooses its pod again.
+    """
+
+    def __init__(
+        self, peer: WebSocketPeer, ports: Sequence[int], connect: Connect, is_staying: Callable[[], bool]
+    ) -> None:
+        super().__init__(peer, Codec(SERIAL_FORWARD), ports, connect)
+        self._is_staying = is_staying
+        self._requested = asyncio.Event()
+
+    async def _run_connections(self) -> None:
+        while True:
+            await super()._run_connections()
+            self._requested.clear()
+            await self._peer.send(self._codec.encode(CLOSE, b"\0"))
+            # Until the request, the client's data belongs to the connections that have ended, which drop it.
+            await self._requested.wait()
+            if not self._is_staying():
+                return
+            self._connections = [self._connection(index, ended.port) for index, ended in enumerate(self._connections)]
+            await self._peer.send(self._codec.encode(NEXT, b""))
+
+    async def _handle(self, channel: int, data: bytes) -> None:
+        if channel == NEXT:
+            self._requested.set()
+        else:
+            await super()._handle(channel, data)
 
 
 @dataclass(slots=True)

@@ -18,6 +18,7 @@ from windlass.apimachinery.channels import (
     ERROR,
     PORT_FORWARD,
     REMOTE_COMMAND,
+    SERIAL_FORWARD,
     SPDY_TUNNEL,
     Codec,
     choose_protocol,
@@ -40,7 +41,7 @@ from windlass_hostagent.server import dial
 from windlass_hostagent.server.access import check_peer
 from windlass_hostagent.server.exec_extras import OutputStream, list_processes
 from windlass_hostagent.server.lookup import Lookup, newest
-from windlass_hostagent.server.port_forward import ChannelForward, SpdyForward, parse_ports
+from windlass_hostagent.server.port_forward import ChannelForward, SerialForward, SpdyForward, parse_ports
 from windlass_hostagent.server.remote_command import RemoteCommand, StreamOptions
 
 ERROR_HEADER = "windlass-refusal"
@@ -195,13 +196,15 @@ class StreamRoutes:
         await RemoteCommand(peer, codec, stream, options, reports_exit_code=reports_exit_code, detaches=detaches).run()
 
     async def _port_forward(self, request: StreamRequest, peer: WebSocketPeer) -> None:
-        protocol = choose_protocol(peer.offered, PORT_FORWARD)
+        protocol = choose_protocol(peer.offered, (*PORT_FORWARD, SERIAL_FORWARD))
         ports = [] if protocol == SPDY_TUNNEL else parse_ports(request.query.get("ports", ()))
         sandbox = await self._lookup.ready_sandbox(request.namespace, request.pod, request.value("uid"))
         connect = partial(dial.connect, sandbox)
         await peer.accept(protocol if peer.offered else "")
         if protocol == SPDY_TUNNEL:
             await SpdyForward(peer, connect).run()
+        elif protocol == SERIAL_FORWARD:
+            await SerialForward(peer, ports, connect, partial(self._lookup.is_staying, sandbox)).run()
         else:
             await ChannelForward(peer, Codec(protocol), ports, connect).run()
 

@@ -3,14 +3,13 @@
 import io
 import socket
 from contextlib import nullcontext
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
 import pytest
 from aiohttp import WSMessage, WSMsgType
 
 from windlass.client.channels import Channels
-from windlass_cli.commands import port_forward
-from windlass_cli.toolkit import sessions
+from windlass_cli.toolkit import forwarding, sessions
 
 
 def channels_of(*messages):
@@ -33,13 +32,12 @@ async def test_output_survives_a_failed_pong_and_short_writes(tmp_path):
     ("kind", "code", "is_cut"),
     [(WSMsgType.CLOSE, 1000, False), (WSMsgType.CLOSE, 1011, True), (WSMsgType.CLOSED, None, True)],
 )
-async def test_a_forwarded_connection_that_was_cut_is_reset(monkeypatch, capsys, kind, code, is_cut):
+async def test_a_forwarded_connection_that_was_cut_is_reset(capsys, kind, code, is_cut):
     channels = channels_of(WSMessage(kind, code, None))
-    monkeypatch.setattr(port_forward, "open_channels", lambda *_: nullcontext(channels))
     with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as local:
         accepted = listener.accept()[0]
         accepted.setblocking(False)
-        await port_forward._handle(None, accepted, Mock(ports=lambda _: (80, 80)), "80")
+        assert not await forwarding.Tunnel(channels).copy(accepted)
         with pytest.raises(ConnectionResetError) if is_cut else nullcontext():
             assert local.recv(1) == b""
     assert ("was lost" in capsys.readouterr().err) == is_cut

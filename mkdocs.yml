@@ -140,4 +140,5 @@ nav:
           - decisions/0033-releases.md
           - decisions/0034-replicated-files.md
           - decisions/0035-postgres.md
+          - decisions/0040-shared-policy-peers.md
       - reference/limits.md

@@ -98,18 +98,18 @@ class NetworkPolicyController(KeyedController):
     async def _plan(self, key: str, *, with_copies: bool) -> SlicePlan:
         namespace, name = split_key(key)
         policies = self._policies.by_index(KEY_INDEX, key)
-        # The garbage collector removes their copies, and would do so again if they were replaced.
-        leaving = {policy["metadata"]["uid"] for policy in policies if is_being_deleted(policy)}
-        existing = [
-            endpoint_slice
-            for endpoint_slice in self._slices.by_index(KEY_INDEX, key)
-            if labels_of(endpoint_slice).get(POLICY_LABEL) not in leaving and not is_being_deleted(endpoint_slice)
-        ]
+        existing = [found for found in self._slices.by_index(KEY_INDEX, key) if not is_being_deleted(found)]
         if not policies:
             return SlicePlan(delete=existing)
         peer = next(peer for peer in all_pod_peers(policies[0]) if peer.name == name)
         if with_copies:
-            owners = [copy_owner(policy, peer) for policy in policies if not is_being_deleted(policy)]
+            # A deletion in the foreground waits until a policy has no copy, so it gets no new one.
+            copied = {labels_of(found).get(POLICY_LABEL) for found in existing}
+            owners = [
+                copy_owner(policy, peer)
+                for policy in policies
+                if policy["metadata"]["uid"] in copied or not is_being_deleted(policy)
+            ]
         else:
             owners = [await self._shared_owner(namespace, peer)]
         pods, namespaces = await self._candidates(namespace, peer)

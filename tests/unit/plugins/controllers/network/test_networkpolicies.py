@@ -201,6 +201,33 @@ async def test_an_old_agent_has_a_copy_for_each_policy_and_no_change_drops_traff
     await node.settles("web", {"db"})
 
 
+async def test_the_copy_of_a_policy_that_is_being_deleted_is_updated_but_not_replaced(node):
+    cluster = node.cluster
+    old_agent = {"status": {"nodeInfo": {"kubeletVersion": "v1.36.0+windlass.0.6.0"}}}
+    await cluster.client.patch(NODES, "n1", old_agent, subresource="status")
+    leaving = await node.policy("leaving", **DB, ingress=[{"from": [WEB]}])
+    await node.policy("staying", **WEB, ingress=[{"from": [WEB]}])
+
+    async def has_copies():
+        return sum(POLICY_LABEL in found["metadata"]["labels"] for found in await cluster.items(ENDPOINTSLICES)) == 2
+
+    async def is_deletion_cached():
+        return "deletionTimestamp" in cluster.informers.informer(NETWORKPOLICIES).get("default", "leaving")["metadata"]
+
+    await cluster.eventually(has_copies)
+    await cluster.client.patch(NETWORKPOLICIES, "leaving", {"metadata": {"finalizers": ["a.example/b"]}}, "default")
+    await cluster.client.delete(NETWORKPOLICIES, "leaving", "default")
+    await cluster.eventually(is_deletion_cached)
+    await cluster.client.patch(PODS, "spy", {"metadata": {"labels": {"app": "web"}}}, "default")
+    await node.settles("db", {"web", "spy"})
+    (copy,) = await cluster.items(ENDPOINTSLICES, label_selector=f"{POLICY_LABEL}={leaving['metadata']['uid']}")
+    await cluster.client.delete(ENDPOINTSLICES, copy["metadata"]["name"], "default")
+    for app, names in ((None, set()), ("web", {"spy"})):
+        await cluster.client.patch(PODS, "spy", {"metadata": {"labels": {"app": app}}}, "default")
+        await node.settles("web", names)
+    assert not await has_copies()
+
+
 async def test_only_a_policys_own_copies_and_published_slices_admit_a_pod(cluster):
     """The controller of 0.6.0 writes only copies, and leaves those of a deleted policy to the garbage collector."""
     node = Node(cluster)

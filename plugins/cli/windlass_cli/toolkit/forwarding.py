@@ -119,7 +119,7 @@ class Forwarder:
 
     async def _next_connection(self, deadline: float) -> socket.socket | None:
         loop = asyncio.get_running_loop()
-        if loop.time() >= deadline:
+        if loop.time() >= deadline:  # even a wait of no length could receive a connection
             return None
         following: asyncio.Future[socket.socket] = loop.create_future()
         self._idle.append(following)

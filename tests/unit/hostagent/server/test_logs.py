@@ -5,13 +5,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass.errors import BadRequestError
+from windlass.errors import BadRequestError, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import LogLine
 from windlass.testing.clock import FakeClock
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.server.app import choose_attempt
 from windlass_hostagent.server.disconnect import until_disconnect
-from windlass_hostagent.server.logs import stream
+from windlass_hostagent.server.logs import FLUSH_BYTES, stream
 from windlass_hostlib.workers import LogOptions, parse_log_options
 
 LINES = [LogLine(f"2026-01-01T00:00:0{n}.000000000Z", "stdout", f"line {n}\n".encode()) for n in range(3)]
@@ -72,9 +72,33 @@ async def test_the_byte_limit_is_exact():
     assert await collect(LogOptions(limit_bytes=9)) == b"line 0\nli"
 
 
-async def test_following_sends_every_line_at_once():
-    chunks = [chunk async for chunk in stream(lines(), LogOptions(follow=True))]
-    assert chunks == [b"line 0\n", b"line 1\n", b"line 2\n"]
+async def test_following_sends_the_available_lines_together_and_does_not_wait_for_more():
+    is_closed = asyncio.Event()
+
+    async def silent_afterwards():
+        try:
+            for line in LINES:
+                yield line
+            await asyncio.Event().wait()
+        finally:
+            is_closed.set()
+
+    chunks = stream(silent_afterwards(), LogOptions(follow=True))
+    assert await anext(chunks) == b"line 0\nline 1\nline 2\n"
+    await chunks.aclose()
+    assert is_closed.is_set()
+
+
+async def test_following_sends_all_lines_in_limited_chunks_before_an_error():
+    async def failing():
+        for _ in range(5):
+            yield LogLine("", "stdout", b"x" * (FLUSH_BYTES // 2))
+        raise RuntimeDriverError("rotated")
+
+    chunks = stream(failing(), LogOptions(follow=True))
+    assert [len(await anext(chunks)) for _ in range(3)] == [FLUSH_BYTES, FLUSH_BYTES, FLUSH_BYTES // 2]
+    with pytest.raises(RuntimeDriverError, match="rotated"):
+        await anext(chunks)
 
 
 async def test_a_line_in_pieces_has_one_timestamp():

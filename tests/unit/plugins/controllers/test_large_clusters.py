@@ -50,6 +50,7 @@ from windlass_controllers.persistentvolume.controller import PersistentVolumeBin
 from windlass_controllers.replicaset.controller import ReplicaSetController
 from windlass_controllers.resourcequota.monitors import Monitors
 from windlass_controllers.statefulset.controller import StatefulSetController
+from windlass_kinds.objects.access import peer_keys
 from windlass_kinds.objects.quota import Pending
 
 
@@ -246,7 +247,8 @@ async def test_reconciling_reads_few_pods_per_iteration(cluster, build):
         context.informers.informer(NODES)._set({"metadata": {"name": f"web-{number}", "uid": f"n{number}"}})
         context.informers.informer(PODS)._set(Pod(pod_of(owner, number)))
     everywhere.clear()
-    assert await most_per_iteration(controller.reconcile("default/web"), read) <= MOST
+    (key,) = peer_keys(owner) if resource == NETWORKPOLICIES else ["default/web"]
+    assert await most_per_iteration(controller.reconcile(key), read) <= MOST
     assert len(everywhere) == SIZE
 
 

@@ -184,4 +184,5 @@ nav:
           - decisions/0034-replicated-files.md
           - decisions/0035-postgres.md
           - decisions/0036-volume-baselines.md
+          - decisions/0037-shared-policy-peers.md
       - reference/limits.md

@@ -18,12 +18,12 @@ DATA = "ours/pvc-1/data"
 class Mount:
     """A node's mount of the volume."""
 
-    def __init__(self, volume, name):
+    def __init__(self, volume, name, *, is_exclusive=False):
         self.directory = volume.directory / name
         self.path = self.directory / "staging"
         share = Share(volume.url, "id", "ours")
         self.service = RcloneService(share, self.directory, name, frozenset(volume.secret.items()))
-        self.staging = Staging("pvc-1", str(self.path))
+        self.staging = Staging("pvc-1", str(self.path), is_exclusive)
 
     def __truediv__(self, name):
         return self.path / name
@@ -58,8 +58,8 @@ class Volume:
         service.call("mark")
         service.call("create", "pvc-1", 1)
 
-    def mount(self, name="node1"):
-        return Mount(self, name).start()
+    def mount(self, name="node1", *, is_exclusive=False):
+        return Mount(self, name, is_exclusive=is_exclusive).start()
 
 
 class InBucket(Volume):

@@ -24,6 +24,7 @@ class Server:
         self.entries = {}
         self.with_files = set()
         self.listings = 0
+        self.lookups = 0
         self.listing_seconds = 0.0
         self.during_listing = lambda: None
 
@@ -42,6 +43,7 @@ class Server:
         return path in self.with_files
 
     def version(self, path):
+        self.lookups += 1
         entry = self.entries.get(path)
         return None if entry is None or entry.is_directory else Version(entry.size, entry.mtime_ns)
 
@@ -84,6 +86,24 @@ def test_name_that_another_node_has_just_created_is_found(server, tree, entry):
     assert server.listings == 1
     server.entries["new"] = entry
     assert tree.find(tree.root, "new") is not None
+
+
+@pytest.mark.parametrize("files", [0, 100])
+def test_one_listing_of_an_exclusive_volume_shows_all_missing_names(server, files):
+    server.entries = dict.fromkeys(map(str, range(files)), FILE)
+    tree = Tree(server, lambda: True)
+    for number in range(200):
+        assert tree.find(tree.root, f"missing{number}") is None
+    assert (server.listings, server.lookups) == (1, 0)
+    server.entries["new"] = FILE
+    server.now += 2
+    assert tree.find(tree.root, "new") is not None
+
+
+def test_shared_volume_is_not_queried_twice_for_a_new_name(server, tree):
+    assert tree.find(tree.root, "new") is None
+    assert not tree.was_overlooked(tree.root, "new")
+    assert (server.listings, server.lookups) == (1, 0)
 
 
 def test_hang_does_not_prolong_a_small_listing(server, tree):

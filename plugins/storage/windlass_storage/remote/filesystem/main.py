@@ -10,6 +10,7 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from windlass_storage.remote.filesystem.operations import Operations
@@ -24,7 +25,10 @@ POLL_SECONDS = 0.5
 
 
 class Mount(NamedTuple):
-    """`source` is its name in the mount table, and `owner` is unique in the cluster. The other fields are paths."""
+    """`source` is its name in the mount table, and `owner` is unique in the cluster. The other fields are paths.
+
+    `exclusive_marker` exists while no other node may mount the volume.
+    """
 
     source: str
     owner: str
@@ -34,6 +38,7 @@ class Mount(NamedTuple):
     spool: str
     aside: str
     pid_file: str
+    exclusive_marker: str
 
 
 def main() -> None:
@@ -43,7 +48,7 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # each open file of a pod has a descriptor here
     control = RemoteControl(description.settings)
     server = Server(control, description.owner)
-    tree = Tree(server)
+    tree = Tree(server, partial(os.path.exists, description.exclusive_marker))
     spool = Spool(description.spool, description.aside)
     uploads = Uploads(spool, tree, server)
     try:

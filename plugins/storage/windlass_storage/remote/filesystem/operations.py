@@ -5,7 +5,8 @@ import itertools
 import os
 import stat
 import time
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -128,7 +129,9 @@ class Operations:
         """Create a file and open it. The server gets it when it is closed."""
         directory = self._directory(parent)
         self._check_name(name)
-        if name in directory.children:  # since the kernel's lookup
+        replaces_any = flags & (os.O_TRUNC | os.O_EXCL) == os.O_TRUNC
+        was_overlooked = not replaces_any and self._tree.was_overlooked(directory, name)
+        if was_overlooked or name in directory.children:  # since the kernel's lookup
             # After ESTALE, the kernel looks the name up again, and opens that file.
             raise OSError(errno.EEXIST if flags & os.O_EXCL else errno.ESTALE, "another node has created it")
         file = File()
@@ -268,7 +271,9 @@ class Operations:
         """Create a directory."""
         above = self._directory(parent)
         self._check_name(name)
-        with self._tree.using(above) as path:
+        if self._tree.was_overlooked(above, name):
+            raise OSError(errno.EEXIST, "the server has that name")
+        with self._tree.using(above) as path, _outdated_by_failure(above):
             self._server.make_directory(join(path, name))
         directory = Directory(is_marked=self._server.is_bucket)
         self._tree.attach(directory, above, name)
@@ -406,7 +411,8 @@ class Operations:
             new = held.enter_context(self._tree.using(target))
             if replaced is not None:
                 held.callback(self._uploads.drop_copy_if_unused, replaced)
-            self._server.move_file(old, join(new, name))
+            with _outdated_by_failure(target):
+                self._server.move_file(old, join(new, name))
             if replaced is not None:
                 file.demand = replaced.demand
                 replaced.outlives_name = True
@@ -414,6 +420,16 @@ class Operations:
             self._tree.attach(file, target, name)
             self._tree.note_stored(file)
             self._uploads.drop_copy_if_unused(file)
+
+
+@contextmanager
+def _outdated_by_failure(directory: Directory) -> Iterator[None]:
+    """Drop a directory's listing if the block fails, because the server may have added the name all the same."""
+    try:
+        yield
+    except OSError:
+        directory.valid_until = 0.0
+        raise
 
 
 def _can_wait(opened: _OpenFile) -> bool:

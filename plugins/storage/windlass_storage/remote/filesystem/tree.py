@@ -6,7 +6,7 @@ A file's lock is taken first, then `using` or `moving`, then the tree's mutex, w
 import errno
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from windlass_storage.remote.filesystem.inodes import ROOT, Directory, File
@@ -24,11 +24,15 @@ CACHE_PER_ENTRY_SECONDS = 0.05
 
 
 class Tree:
-    """The methods raise OSError. Those that may call the server say so."""
+    """The methods raise OSError. Those that may call the server say so.
 
-    def __init__(self, server: Server) -> None:
+    `is_exclusive` returns whether no other node may mount the volume.
+    """
+
+    def __init__(self, server: Server, is_exclusive: Callable[[], bool] = lambda: False) -> None:
         self.root = Directory(number=ROOT)
         self._server = server
+        self._is_exclusive = is_exclusive
         self._mutex = threading.Condition()
         self._known: dict[int, Directory | File] = {ROOT: self.root}
 
@@ -177,21 +181,40 @@ class Tree:
             return not any(self._server.has_files(join(path, name)) for name in children)
 
     def find(self, directory: Directory, name: str) -> Directory | File | None:
-        """Return an entry with recent attributes, or None. Only the server can say that a file does not exist."""
+        """Return an entry with recent attributes, or None.
+
+        If other nodes mount the volume, only the server can say that a file does not exist.
+        """
         if name == DIRECTORY_MARKER and self._server.is_bucket:
             return None
         called = time.monotonic()
         self._list_if_outdated(directory)
-        if name not in directory.children and directory.listing_began < called:
-            # A listing also finds a new directory, and does not take a removed one for a file as SeaweedFS does.
-            if len(directory.children) <= SMALL_DIRECTORY_ENTRIES or name in directory.removed:
-                self._list_if_outdated(directory, since=called)
-            else:
-                self._discover(directory, name)
+        if not self._is_exclusive():
+            self._search(directory, name, since=called)
         child = directory.children.get(name)
         if isinstance(child, File):
             self.refresh_if_outdated(child)
         return directory.children.get(name)
+
+    def was_overlooked(self, directory: Directory, name: str) -> bool:
+        """Return whether a name exists that `find` took for missing without a request. May call the server.
+
+        An administrator can add files to an exclusive volume too, and a new file must not replace them by accident.
+        """
+        if not self._is_exclusive():
+            return False
+        self._search(directory, name, since=time.monotonic())
+        return name in directory.children
+
+    def _search(self, directory: Directory, name: str, since: float) -> None:
+        """Look on the server for a name that a listing from before the time `since` lacks."""
+        if name in directory.children or directory.listing_began >= since:
+            return
+        # A listing also finds a new directory, and does not take a removed one for a file as SeaweedFS does.
+        if len(directory.children) <= SMALL_DIRECTORY_ENTRIES or name in directory.removed:
+            self._list_if_outdated(directory, since=since)
+        else:
+            self._discover(directory, name)
 
     def _discover(self, directory: Directory, name: str) -> None:
         """Add a file that the server has under a name that the listing lacks."""

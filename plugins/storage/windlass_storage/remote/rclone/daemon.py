@@ -49,6 +49,7 @@ class Daemon:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.settings = directory / "settings.json"
+        self._exclusive_marker = directory / "exclusive"
         self.source = f"windlass-{hashlib.sha256(bytes(directory)).hexdigest()[:24]}"
         """Its mounts' name in the mount table."""
 
@@ -88,6 +89,13 @@ class Daemon:
         write_atomically(self.settings, json.dumps(settings))
         write_atomically(self.directory / "secret", json.dumps(dict(secret)), sync=True)
 
+    def set_exclusive(self, *, is_exclusive: bool) -> None:
+        """Declare whether no other node may mount the volume. A running process follows."""
+        if is_exclusive:
+            self._exclusive_marker.touch()
+        else:
+            self._exclusive_marker.unlink(missing_ok=True)
+
     def start(self, target: str, node_name: str, aside: Path) -> None:
         """Mount the volume. The process also takes over what an earlier one left in the spool."""
         spool = self.spool(aside)
@@ -100,6 +108,7 @@ class Daemon:
             "spool": spool.directory,
             "aside": spool.aside,
             "pid_file": str(self.directory / "pid"),
+            "exclusive_marker": str(self._exclusive_marker),
         }
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         Path(spool.directory).mkdir(exist_ok=True)

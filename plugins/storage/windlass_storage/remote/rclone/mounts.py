@@ -106,6 +106,8 @@ class RcloneService:
     def stage(self, staging: Staging) -> bool:
         """Start the mount's process, or give a running one new credentials."""
         daemon = self._daemon(staging)
+        if not staging.is_exclusive:  # a mounted volume can get another access mode
+            daemon.set_exclusive(is_exclusive=False)
         if self._is_current(staging):
             return False
         self._reject_cache(staging)
@@ -119,6 +121,7 @@ class RcloneService:
         if staging.is_exclusive:
             self.call("note_writer", staging.name, self.node_name)
         daemon.configure(self.share.address, dict(self.secret), self._path(staging))
+        daemon.set_exclusive(is_exclusive=staging.is_exclusive)
         self._start(daemon, staging.path, self._aside(staging))
         return not daemon_is_new and not self.reconnect(staging)
 

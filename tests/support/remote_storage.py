@@ -27,6 +27,7 @@ class RcloneServer:
         self.host = host
         self.port = 0
         self.cache = root.with_suffix(".cache")
+        self.log = root.with_suffix(".log")
         root.mkdir(exist_ok=True)
 
     @property
@@ -37,16 +38,19 @@ class RcloneServer:
     def known_hosts(self):
         return "".join(f"[{self.host}]:{self.port} {path.read_text()}" for path in self.cache.rglob("*.pub"))
 
+    def requests(self):
+        """Return the verbs of the WebDAV requests so far."""
+        return re.findall(r": ([A-Z]+) from ", self.log.read_text(errors="replace"))
+
     def start(self, password=PASSWORD):
-        log = self.root.with_suffix(".log")
         flags = [f"--addr={self.host}:{self.port}", f"--cache-dir={self.cache}", "--dir-cache-time=0s", "--user=app"]
-        with log.open("w") as file:
+        with self.log.open("w") as file:
             self.process = subprocess.Popen(
-                ["rclone", "serve", self.protocol, self.root, "--config=/dev/null", *flags],
+                ["rclone", "serve", self.protocol, self.root, "--config=/dev/null", "--verbose", *flags],
                 stderr=file,
                 env={"PATH": "/usr/local/bin:/usr/bin", "RCLONE_PASS": password},
             )
-        self.port = int(wait_until(lambda: re.search(rf"{self.host}:(\d+)", log.read_text()))[1])
+        self.port = int(wait_until(lambda: re.search(rf"{self.host}:(\d+)", self.log.read_text()))[1])
 
     def stop(self):
         self.process.kill()

@@ -12,6 +12,7 @@ class LaggingBucket:
     """A remote control. `listed` never loses a key."""
 
     settings = SimpleNamespace(scheme="s3")
+    directory = ""
 
     def __init__(self):
         self.stored = set()

@@ -30,6 +30,7 @@ class Server:
 
     def __init__(self):
         self.files = {"state": b"old", "first": b"one", "second": b"two", "large": LARGE}
+        self.has_shortcut = False
         self.ignores_range = False
         self.failing_ranges = 0
         self.max_bytes = None
@@ -54,6 +55,9 @@ class Server:
         download = Download(self.files[path][0 if self.ignores_range else offset :][: self.max_bytes])
         download.length = len(self.files[path]) - offset
         return download
+
+    def read_if_small(self, path, version):
+        return self.files[path] if self.has_shortcut and version == self.version(path) else None
 
     def download(self, path, local):
         Path(local).write_bytes(self.files[path])
@@ -101,6 +105,28 @@ def test_short_download_is_an_error(mount):
     mount.server.max_bytes = 100
     with pytest.raises(OSError, match="was cut"):
         mount.read(handle, 0, 4096)
+
+
+def test_shortcut_serves_every_read_of_an_open_file(mount):
+    mount.server.has_shortcut = True
+    handle = mount.open_name("state")
+    assert [mount.read(handle, offset, 2) for offset in (1, 0, 2, 3)] == [b"ld", b"ol", b"d", b""]
+    assert mount.server.offsets == []
+
+
+def test_shortcut_hides_no_change_of_this_node(mount):
+    mount.server.has_shortcut = True
+    reader = mount.open_name("state")
+    writer = mount.open(mount.find("state"), os.O_WRONLY, 0)
+    mount.write(writer, 0, memoryview(b"new"))
+    assert mount.read(reader, 0, 10) == b"new"
+
+
+def test_shortcut_hides_no_change_of_another_node(mount):
+    mount.server.has_shortcut = True
+    inode = mount.find("state")
+    mount.server.files["state"] = b"new"
+    assert mount.read(mount.open(inode, os.O_RDONLY, 0), 0, 10) == b"new"
 
 
 def test_read_that_a_replacement_overtakes_gets_its_own_version(mount):

@@ -15,7 +15,8 @@ uses rclone only to speak the services' protocols (decision 0026), and keeps the
 
 A request passes through `protocol` (the kernel's messages) and `operations` (their meaning). `tree` caches the names,
 `uploads` decides what is sent, and `spool` keeps it until then. `server` has the operations on the server's files,
-which `remote_control` passes to rclone. `trial` tries them on a server that is being added.
+which `remote_control` passes to rclone, unless `webdav` has a shortcut. `trial` tries them on a server that is being
+added.
 
 Each request has a thread, because any of them may wait for the server. Like `worker`, the package imports only the
 standard library.

@@ -143,7 +143,7 @@ class Operations:
                 self._tree.detach(file)
                 self._uploads.discard(file)
                 raise
-            handle = self._add_handle(file, caller, is_writable=True)
+            handle = self._add_handle(file, Reader(file, self._tree, self._server), caller, is_writable=True)
         self._tree.remember(file)
         return _announce(file), handle
 
@@ -153,17 +153,19 @@ class Operations:
         is_repeated = self._reopening.pop(caller, None) is file
         if flags & os.O_ACCMODE == os.O_RDONLY:
             file.demand.until = time.monotonic() + DEMAND_SECONDS
+        is_writable = flags & (os.O_ACCMODE | os.O_TRUNC) != os.O_RDONLY
+        reader = Reader(file, self._tree, self._server)
         with file.lock:
             if file.parent is None and not file.content:  # the kernel looks the name up again
                 raise OSError(errno.ESTALE, "it was replaced or deleted since its lookup")
             if file.is_set_aside:
                 raise OSError(errno.ESTALE, "its name is that of another node's version now")
             if file.parent is not None and not is_repeated:
-                self._revalidate(file, caller, keeps_content=not flags & os.O_TRUNC)
+                is_current = not is_writable and reader.preload()
+                self._revalidate(file, caller, is_current=is_current, keeps_content=not flags & os.O_TRUNC)
             if flags & os.O_TRUNC:
                 self._resize(file, 0)
-            is_writable = flags & (os.O_ACCMODE | os.O_TRUNC) != os.O_RDONLY
-            return self._add_handle(file, caller, is_writable=is_writable)
+            return self._add_handle(file, reader, caller, is_writable=is_writable)
 
     def read(self, handle: int, offset: int, size: int) -> bytes:
         """Read from the node's copy, or else from the server."""
@@ -338,21 +340,21 @@ class Operations:
         if name == DIRECTORY_MARKER and self._server.is_bucket:
             raise OSError(errno.EINVAL, "that is the name of a directory's marker")
 
-    def _revalidate(self, file: File, caller: int, *, keeps_content: bool) -> None:
+    def _revalidate(self, file: File, caller: int, *, is_current: bool, keeps_content: bool) -> None:
         """Raise ESTALE if the kernel's inode or size is outdated. It then looks the name up, and repeats the `open`."""
-        if not self._tree.refresh(file):
+        if not is_current and not self._tree.refresh(file):
             raise OSError(errno.ESTALE, "another node has replaced it")
         if keeps_content and file.size != file.announced_size:
             self._reopening[caller] = file
             raise OSError(errno.ESTALE, "another node has changed it")
 
-    def _add_handle(self, file: File, caller: int, *, is_writable: bool) -> int:
+    def _add_handle(self, file: File, reader: Reader, caller: int, *, is_writable: bool) -> int:
         if is_writable:
             file.writers += 1
         else:
             file.readers += 1
         handle = next(self._handles)
-        self._files[handle] = _OpenFile(file, Reader(file, self._tree, self._server), is_writable, caller)
+        self._files[handle] = _OpenFile(file, reader, is_writable, caller)
         return handle
 
     def _resize(self, file: File, size: int) -> None:

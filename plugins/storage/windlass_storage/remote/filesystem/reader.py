@@ -7,7 +7,7 @@ from http.client import HTTPResponse
 
 from windlass_storage.remote.filesystem.inodes import File
 from windlass_storage.remote.filesystem.remote_control import read
-from windlass_storage.remote.filesystem.server import Server
+from windlass_storage.remote.filesystem.server import Server, Version
 from windlass_storage.remote.filesystem.tree import Tree
 
 SKIP_BYTES = 4 << 20
@@ -37,14 +37,27 @@ class Reader:
         self._download: HTTPResponse | None = None
         self._offset = 0
         self._head = b""
+        self._whole: bytes | None = None
         self._first_seen: tuple[object, str | None] | None = None
         """The file's version as this node knew it, and its time as the first download reported it."""
+
+    def preload(self) -> bool:
+        """Get a small file whose lock is held. Return True if that has shown that its version is still the server's."""
+        file = self._file
+        version = Version(file.size, file.mtime_ns)
+        if file.content or file.stored != version or not file.is_stored_exact:
+            return False
+        with self._tree.using(file) as path:
+            self._whole = self._server.read_if_small(path, version)
+        return self._whole is not None
 
     def read(self, offset: int, size: int) -> bytes:
         """Return exactly the bytes of a range that the file has. Raises OSError."""
         size = min(size, self._file.size - offset)
         if size <= 0:
             return b""
+        if self._whole is not None:
+            return self._whole[offset : offset + size]
         with self._lock:
             if self._download is not None and 0 <= offset - self._offset <= SKIP_BYTES:
                 with suppress(OSError):  # a server ends a download that was idle

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from windlass_storage.remote.filesystem.quoting import QUOTE, quoted, unquoted
 from windlass_storage.remote.filesystem.remote_control import REMOTE, RemoteControl
+from windlass_storage.remote.filesystem.webdav import Shortcuts, WebDav
 from windlass_storage.remote.worker.layout import DATA
 
 UPLOADS = "uploads"
@@ -55,6 +56,7 @@ class Server:
 
     def __init__(self, control: RemoteControl, owner: str) -> None:
         self._control = control
+        self._shortcuts = Shortcuts(control.directory)
         self._uploads = f"{UPLOADS}/{owner}"
         self._failed_at = -S3_FAILING_SECONDS
         self._quoting: dict[str, bool] = {}
@@ -137,6 +139,13 @@ class Server:
         """Start to read a file whose path has no line break. A server may ignore the offset, which rclone hides."""
         return self._control.download(self._remote(path), offset)
 
+    def read_if_small(self, path: str, version: Version) -> bytes | None:
+        """Return a file's content if one request gets it, and shows that the server has this version. Or else None."""
+        webdav = self._shortcuts.of(self._control.settings.revision)
+        if webdav is None or not webdav.can_read(path, version.size):
+            return None
+        return webdav.read(self._remote(path), *version)
+
     def download(self, path: str, local: str) -> None:
         """Copy a file to the node."""
         directory, name = os.path.split(local)
@@ -147,6 +156,11 @@ class Server:
         if self.is_bucket:
             self._put_in_bucket(local, self._remote(path))
             return
+        webdav = self._shortcuts.of(self._control.settings.revision)
+        if is_new and webdav is not None and webdav.can_create(path, os.path.getsize(local)):
+            if self._create(webdav, local, path):
+                return
+            is_new = self.version(path) is None
         # rclone would write in place, and delete the file if that failed.
         temporary = f"{self._uploads}/{os.path.basename(local)}"
         try:
@@ -158,6 +172,20 @@ class Server:
         if is_new and self._is_webdav:
             self._require_no_directory(path)
         self._move(temporary, path, on_deleted)
+
+    def _create(self, webdav: WebDav, local: str, path: str) -> bool:
+        """Return whether the server has confirmed a new file. If not, it may have the file all the same."""
+        remote = self._remote(path)
+        temporary = f"{self._uploads}/{os.urandom(12).hex()}"  # a late request must not reach another attempt's
+        with open(local, "rb") as file:
+            content = file.read()
+        try:
+            webdav.create(remote, content, temporary)
+        except OSError:
+            with suppress(FileNotFoundError):  # this also keeps a late move from bringing the file back
+                self._call("operations/deletefile", remote=temporary)
+            return False
+        return True
 
     def remove_leftovers(self) -> None:
         """Delete what an earlier process of this mount has uploaded in part."""

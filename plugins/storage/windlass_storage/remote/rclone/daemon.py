@@ -19,7 +19,9 @@ from windlass.plugin.hostfs.cgroup_files import CGROUPS
 from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_storage.remote.filesystem.spool import Spool
+from windlass_storage.remote.filesystem.webdav import ACCESS
 from windlass_storage.remote.programs import environment, python_command, require
+from windlass_storage.remote.rclone.direct_access import direct_access
 from windlass_storage.remote.rclone.files import remote_environment, remote_path, require_rclone
 from windlass_storage.remote.share import Address
 from windlass_storage.remote.worker.layout import ShareError
@@ -79,13 +81,20 @@ class Daemon:
     def configure(self, address: Address, secret: Mapping[str, str], path: str) -> None:
         """Set the volume's directory on a share, and the credentials. A running process follows."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        revision = os.urandom(8).hex()
         settings = {
             "program": require_rclone(),
             "environment": environment() | remote_environment(self.directory, address, secret),
             "root": remote_path(address, path),
             "scheme": address.scheme,
-            "revision": os.urandom(8).hex(),
+            "revision": revision,
         }
+        # Not among the settings, where the process of an earlier release accepts no other key.
+        access = direct_access(address, secret, path, revision)
+        if access is None:
+            (self.directory / ACCESS).unlink(missing_ok=True)
+        else:
+            write_atomically(self.directory / ACCESS, json.dumps(access._asdict()))
         write_atomically(self.settings, json.dumps(settings))
         write_atomically(self.directory / "secret", json.dumps(dict(secret)), sync=True)
 

@@ -107,9 +107,14 @@ def _backend(address: Address) -> dict[str, str]:
     if address.scheme == "sftp":
         server = {"host": address.host, "port": str(address.port or 22), "user": address.user}
         return {"type": "sftp", **server, "shell_type": "none", "disable_hashcheck": "true"}
+    return {"type": "webdav", "url": webdav_url(address), "user": address.user}
+
+
+def webdav_url(address: Address) -> str:
+    """Return the HTTP address of a WebDAV share. Pure."""
     scheme = "https" if address.scheme == "webdavs" else "http"
     port = f":{address.port}" if address.port else ""
-    return {"type": "webdav", "url": f"{scheme}://{address.host}{port}{quote(address.path)}", "user": address.user}
+    return f"{scheme}://{address.host}{port}{quote(address.path)}"
 
 
 def remote_path(address: Address, path: str) -> str:

@@ -9,13 +9,14 @@ import sqlite3
 import subprocess
 import sys
 import threading
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
-from tests.support.remote_mounts import DATA, files_in, remote_volume
+from tests.support.remote_mounts import DATA, Mount, files_in, remote_volume
 from tests.support.waiting import wait_until
 from windlass_hostlib.copying.passes import Passes
 
@@ -333,6 +334,27 @@ def test_webdav_never_replaces_a_directory_by_a_file(tmp_path):
             os.close(descriptor)
         assert volume.files() == {"name/file": b"theirs"}
         assert mount.set_aside() == {"name": b"ours"}
+
+
+def test_requests_for_small_files_on_webdav(tmp_path):
+    with remote_volume("webdav", tmp_path) as volume:
+        mount = volume.mount(is_exclusive=True)
+        names = [str(number) for number in range(20)]
+        for name in ("creates the directory for uploads", "tries the server"):
+            (mount / name).write_text(name)
+        before = len(volume.server.requests())
+        for name in names:
+            assert not (mount / name).exists()
+            (mount / name).write_text(name)
+        assert [(mount / name).read_text() for name in names] == names
+        verbs = Counter(volume.server.requests()[before:])
+        assert verbs.pop("PROPFIND") < 3 * len(names)  # before and after each upload, and a few listings
+        assert verbs == dict.fromkeys(("PUT", "HEAD", "MOVE", "GET"), len(names))
+
+        Mount(volume, "node1").start()  # the volume has become ReadWriteMany
+        assert not (mount / "theirs").exists()
+        (volume.data / "theirs").touch()
+        assert (mount / "theirs").exists()
 
 
 def test_volume_whose_directory_is_lost_does_not_look_empty(tmp_path):

@@ -5,6 +5,7 @@ import io
 import os
 import random
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -120,13 +121,19 @@ def test_shortcut_hides_no_change_of_this_node(mount):
     writer = mount.open(mount.find("state"), os.O_WRONLY, 0)
     mount.write(writer, 0, memoryview(b"new"))
     assert mount.read(reader, 0, 10) == b"new"
+    mount.server.read_if_small = Mock()
+    assert mount.read(mount.open_name("state"), 0, 10) == b"new"
+    mount.server.read_if_small.assert_not_called()
 
 
 def test_shortcut_hides_no_change_of_another_node(mount):
     mount.server.has_shortcut = True
-    inode = mount.find("state")
+    earlier = mount.open_name("state")
     mount.server.files["state"] = b"new"
-    assert mount.read(mount.open(inode, os.O_RDONLY, 0), 0, 10) == b"new"
+    with pytest.raises(OSError, match="replaced"):  # the kernel then repeats the lookup
+        mount.open_name("state")
+    assert mount.read(mount.open_name("state"), 0, 10) == b"new"
+    assert mount.read(earlier, 0, 10) == b"old"
 
 
 def test_read_that_a_replacement_overtakes_gets_its_own_version(mount):

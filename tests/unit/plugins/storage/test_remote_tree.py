@@ -101,6 +101,7 @@ def test_one_listing_of_an_exclusive_volume_shows_all_missing_names(server, file
 
 
 def test_shared_volume_is_not_queried_twice_for_a_new_name(server, tree):
+    server.entries = dict.fromkeys(map(str, range(100)), FILE)
     assert tree.find(tree.root, "new") is None
     assert not tree.was_overlooked(tree.root, "new")
     assert (server.listings, server.lookups) == (1, 0)

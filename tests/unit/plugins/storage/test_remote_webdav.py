@@ -11,7 +11,7 @@ import pytest
 
 from tests.support.threaded_servers import QuietHandler, in_thread
 from windlass_storage.remote.filesystem.server import Server, Version
-from windlass_storage.remote.filesystem.webdav import ACCESS, SHORTCUT_BYTES, Access
+from windlass_storage.remote.filesystem.webdav import ACCESS, SHORTCUT_BYTES, Access, WebDav
 from windlass_storage.remote.rclone.direct_access import direct_access
 from windlass_storage.remote.share import parse_address
 
@@ -236,6 +236,12 @@ def test_former_server_gets_no_request(share):
     share.after_first_upload()
     share.settings.revision = "second"
     share.upload("file")
+    assert share.log == []
+
+
+def test_password_for_tls_is_never_sent_without_it(share):
+    webdav = WebDav(Access(f"https://127.0.0.1:{share.server_port}/volume", "Basic YXBwOndvcmQ=", "first"))
+    assert webdav.read("data/file", 0, MTIME_NS) is None
     assert share.log == []
 
 

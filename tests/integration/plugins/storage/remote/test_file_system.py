@@ -340,15 +340,18 @@ def test_requests_for_small_files_on_webdav(tmp_path):
     with remote_volume("webdav", tmp_path) as volume:
         mount = volume.mount(is_exclusive=True)
         names = [str(number) for number in range(20)]
+        (volume.data / "stored").mkdir()
+        for name in names:
+            (volume.data / "stored" / name).write_text(name)
         for name in ("creates the directory for uploads", "tries the server"):
             (mount / name).write_text(name)
         before = len(volume.server.requests())
         for name in names:
             assert not (mount / name).exists()
             (mount / name).write_text(name)
-        assert [(mount / name).read_text() for name in names] == names
+        assert [(mount / "stored" / name).read_text() for name in names] == names
         verbs = Counter(volume.server.requests()[before:])
-        assert verbs.pop("PROPFIND") < 3 * len(names)  # before and after each upload, and a few listings
+        assert verbs.pop("PROPFIND") < 2 * len(names)  # one before each upload, and a few listings
         assert verbs == dict.fromkeys(("PUT", "HEAD", "MOVE", "GET"), len(names))
 
         Mount(volume, "node1").start()  # the volume has become ReadWriteMany

@@ -5,7 +5,8 @@ import itertools
 import os
 import stat
 import time
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -128,7 +129,9 @@ class Operations:
         """Create a file and open it. The server gets it when it is closed."""
         directory = self._directory(parent)
         self._check_name(name)
-        if name in directory.children:  # since the kernel's lookup
+        replaces_any = flags & (os.O_TRUNC | os.O_EXCL) == os.O_TRUNC
+        was_overlooked = not replaces_any and self._tree.was_overlooked(directory, name)
+        if was_overlooked or name in directory.children:  # since the kernel's lookup
             # After ESTALE, the kernel looks the name up again, and opens that file.
             raise OSError(errno.EEXIST if flags & os.O_EXCL else errno.ESTALE, "another node has created it")
         file = File()
@@ -140,7 +143,7 @@ class Operations:
                 self._tree.detach(file)
                 self._uploads.discard(file)
                 raise
-            handle = self._add_handle(file, caller, is_writable=True)
+            handle = self._add_handle(file, Reader(file, self._tree, self._server), caller, is_writable=True)
         self._tree.remember(file)
         return _announce(file), handle
 
@@ -150,17 +153,19 @@ class Operations:
         is_repeated = self._reopening.pop(caller, None) is file
         if flags & os.O_ACCMODE == os.O_RDONLY:
             file.demand.until = time.monotonic() + DEMAND_SECONDS
+        is_writable = flags & (os.O_ACCMODE | os.O_TRUNC) != os.O_RDONLY
+        reader = Reader(file, self._tree, self._server)
         with file.lock:
             if file.parent is None and not file.content:  # the kernel looks the name up again
                 raise OSError(errno.ESTALE, "it was replaced or deleted since its lookup")
             if file.is_set_aside:
                 raise OSError(errno.ESTALE, "its name is that of another node's version now")
             if file.parent is not None and not is_repeated:
-                self._revalidate(file, caller, keeps_content=not flags & os.O_TRUNC)
+                is_current = not is_writable and reader.preload()
+                self._revalidate(file, caller, is_current=is_current, keeps_content=not flags & os.O_TRUNC)
             if flags & os.O_TRUNC:
                 self._resize(file, 0)
-            is_writable = flags & (os.O_ACCMODE | os.O_TRUNC) != os.O_RDONLY
-            return self._add_handle(file, caller, is_writable=is_writable)
+            return self._add_handle(file, reader, caller, is_writable=is_writable)
 
     def read(self, handle: int, offset: int, size: int) -> bytes:
         """Read from the node's copy, or else from the server."""
@@ -268,7 +273,9 @@ class Operations:
         """Create a directory."""
         above = self._directory(parent)
         self._check_name(name)
-        with self._tree.using(above) as path:
+        if self._tree.was_overlooked(above, name):
+            raise OSError(errno.EEXIST, "the server has that name")
+        with self._tree.using(above) as path, _outdated_by_failure(above):
             self._server.make_directory(join(path, name))
         directory = Directory(is_marked=self._server.is_bucket)
         self._tree.attach(directory, above, name)
@@ -333,21 +340,21 @@ class Operations:
         if name == DIRECTORY_MARKER and self._server.is_bucket:
             raise OSError(errno.EINVAL, "that is the name of a directory's marker")
 
-    def _revalidate(self, file: File, caller: int, *, keeps_content: bool) -> None:
+    def _revalidate(self, file: File, caller: int, *, is_current: bool, keeps_content: bool) -> None:
         """Raise ESTALE if the kernel's inode or size is outdated. It then looks the name up, and repeats the `open`."""
-        if not self._tree.refresh(file):
+        if not is_current and not self._tree.refresh(file):
             raise OSError(errno.ESTALE, "another node has replaced it")
         if keeps_content and file.size != file.announced_size:
             self._reopening[caller] = file
             raise OSError(errno.ESTALE, "another node has changed it")
 
-    def _add_handle(self, file: File, caller: int, *, is_writable: bool) -> int:
+    def _add_handle(self, file: File, reader: Reader, caller: int, *, is_writable: bool) -> int:
         if is_writable:
             file.writers += 1
         else:
             file.readers += 1
         handle = next(self._handles)
-        self._files[handle] = _OpenFile(file, Reader(file, self._tree, self._server), is_writable, caller)
+        self._files[handle] = _OpenFile(file, reader, is_writable, caller)
         return handle
 
     def _resize(self, file: File, size: int) -> None:
@@ -406,7 +413,8 @@ class Operations:
             new = held.enter_context(self._tree.using(target))
             if replaced is not None:
                 held.callback(self._uploads.drop_copy_if_unused, replaced)
-            self._server.move_file(old, join(new, name))
+            with _outdated_by_failure(target):
+                self._server.move_file(old, join(new, name))
             if replaced is not None:
                 file.demand = replaced.demand
                 replaced.outlives_name = True
@@ -414,6 +422,16 @@ class Operations:
             self._tree.attach(file, target, name)
             self._tree.note_stored(file)
             self._uploads.drop_copy_if_unused(file)
+
+
+@contextmanager
+def _outdated_by_failure(directory: Directory) -> Iterator[None]:
+    """Drop a directory's listing if the block fails, because the server may have added the name all the same."""
+    try:
+        yield
+    except OSError:
+        directory.valid_until = 0.0
+        raise
 
 
 def _can_wait(opened: _OpenFile) -> bool:

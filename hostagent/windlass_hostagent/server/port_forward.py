@@ -16,7 +16,8 @@ from windlass.serving.websocket import INTERNAL_ERROR, PeerGoneError, WebSocketP
 from windlass_hostagent.server.forwarding import Connect, ForwardedConnection
 
 MAX_PORTS = 100
-MAX_UNPAIRED = 64
+MAX_UNPAIRED = 1024
+"""kubectl may open the error streams of all simultaneous connections before their data streams."""
 log = get_logger(__name__)
 
 

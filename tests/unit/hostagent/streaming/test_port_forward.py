@@ -12,7 +12,7 @@ from windlass.serving.spdy import frames
 from windlass.serving.spdy.frames import FrameReader, FrameType, ResetCode, syn_stream
 from windlass.serving.spdy.headers import HeaderWriter
 from windlass_hostagent.server import dial
-from windlass_hostagent.server.port_forward import ChannelForward, SpdyForward, parse_ports
+from windlass_hostagent.server.port_forward import MAX_UNPAIRED, ChannelForward, SpdyForward, parse_ports
 
 PATIENCE = 20
 HOST_NETWORK = SandboxStatus("s", True, 1.0, {})
@@ -156,11 +156,21 @@ async def test_invalid_streams_are_reset(kubectl, running, kind, port):
         kubectl.socket.leave()
 
 
+async def test_many_connections_may_open_their_error_streams_first(kubectl, running, unused_tcp_port):
+    async with running(SpdyForward(kubectl.socket.peer, connect).run()):
+        errors = [kubectl.stream("error", unused_tcp_port, request=number, fin=True) for number in range(100)]
+        for number in range(100):
+            kubectl.stream("data", unused_tcp_port, request=number)
+        await kubectl.until(lambda: set(errors) <= kubectl.ended | kubectl.resets.keys())
+        assert all(b"Connection refused" in kubectl.got.get(error, b"") for error in errors)
+        kubectl.socket.leave()
+
+
 async def test_lonely_streams_are_bounded(kubectl, running):
     async with running(SpdyForward(kubectl.socket.peer, connect).run()):
-        numbers = [kubectl.stream("error", 80, request=number) for number in range(70)]
+        numbers = [kubectl.stream("error", 80, request=number) for number in range(MAX_UNPAIRED + 6)]
         await kubectl.until(lambda: len(kubectl.resets) >= 6)
-        assert set(kubectl.resets) == set(numbers[64:])
+        assert set(kubectl.resets) == set(numbers[MAX_UNPAIRED:])
         kubectl.socket.leave()
 
 

@@ -46,7 +46,8 @@ def test_a_node_has_an_internal_address(cluster):
 
 def test_each_node_has_a_pod_range_of_its_own(cluster):
     """Calico with `host-local` addresses, and flannel, route by `podCIDR`."""
-    first, second = (ipaddress.ip_network(node["spec"]["podCIDR"]) for node in cluster.list("nodes"))
+    nodes = [cluster.wait_for("nodes", name, lambda node: node["spec"].get("podCIDR")) for name in ("node1", "node2")]
+    first, second = (ipaddress.ip_network(node["spec"]["podCIDR"]) for node in nodes)
     assert not first.overlaps(second)
 
 

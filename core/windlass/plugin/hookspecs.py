@@ -127,7 +127,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_middleware() -> Sequence[DriverRegistration]:
-    """Return HTTP middleware. Runs in the API server. See docs/extend/api_server.md.
+    """Return HTTP middleware. Runs in the API server. See docs/reference/api_server_plugins.md.
 
     `build` receives an `HttpContext`. It returns a Falcon middleware component, or None.
 
@@ -168,7 +168,7 @@ def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
 
 @hookspec
 def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
-    """Return `CommitWrapper` builders. Runs in the API server. See docs/extend/api_server.md.
+    """Return `CommitWrapper` builders. Runs in the API server. See docs/reference/api_server_plugins.md.
 
     A wrapper reserves something before a write is committed, and releases it if the commit fails. The first one is the
     outermost. `build` receives a `ServerContext`.
@@ -179,7 +179,7 @@ def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
 
 @hookspec
 def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
-    """Return controllers that run inside the API server. See docs/extend/api_server.md.
+    """Return controllers that run inside the API server. See docs/reference/api_server_plugins.md.
 
     Each runs in every API server process, without leader election, once the cache is loaded. It is restarted if it
     raises. Work that needs a single leader belongs in `register_controllers`. `build` receives a `ServerContext`.
@@ -343,7 +343,7 @@ def register_volume_drivers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_dns_drivers() -> Sequence[DriverRegistration]:
-    """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See docs/extend/drivers.md.
+    """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See docs/reference/node_plugins.md.
 
     `build` receives a `NodeContext`.
 
@@ -370,7 +370,7 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_container_listeners() -> Sequence[DriverRegistration]:
-    """Return `ContainerListener` builders. Runs in the host agent. See docs/extend/drivers.md.
+    """Return `ContainerListener` builders. Runs in the host agent. See docs/reference/node_plugins.md.
 
     `build` receives a `NodeContext`. It may return None.
 
@@ -392,7 +392,7 @@ def register_image_providers() -> Sequence[DriverRegistration]:
 def register_node_workers() -> Sequence[DriverRegistration]:
     """Return `NodeWorker` builders, for work on pods' volumes and containers. Runs in the host agent.
 
-    `build` receives a `NodeContext`. It may return None. See docs/extend/drivers.md.
+    `build` receives a `NodeContext`. It may return None. See docs/reference/node_plugins.md.
 
     Built-in: `windlass_backups.plugin`. Example: `examples/plugins/on-the-node/periodic_command.py`.
     """

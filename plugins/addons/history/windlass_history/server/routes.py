@@ -1,4 +1,4 @@
-"""The HTTP interface, and who may use it. docs/operate/history.md lists the parameters."""
+"""The HTTP interface, and who may use it. docs/reference/monitoring.md lists the parameters."""
 
 import asyncio
 import re

@@ -19,6 +19,7 @@ from windlass_api.aggregation import front_proxy
 from windlass_api.webhooks import caller
 from windlass_network.acme import authority
 from windlass_oci.registries import transport
+from windlass_storage.remote.filesystem import webdav
 
 
 @pytest.fixture(scope="module")
@@ -113,8 +114,19 @@ def test_an_unverified_context_accepts_every_server(cases):
     assert all(connects(lambda _, port: handshake(unverified_context(), port), cases[name]) for name in CASES)
 
 
+def test_the_webdav_shortcut_sends_its_password_to_no_server_that_rclone_rejects(cases, monkeypatch):
+    def client(bundle, port):
+        monkeypatch.setenv("SSL_CERT_FILE", str(bundle))
+        handshake(webdav._tls_context.__wrapped__(), port)
+
+    trusted = {name for name, case in cases.items() if connects(client, case)}
+    assert "a root, through an intermediate" in trusted
+    assert [name for name in trusted if not cases[name].is_trusted] == []
+
+
 def test_no_other_module_builds_a_client_context():
     builder = re.compile(r"create_default_context|PROTOCOL_TLS_CLIENT|CERT_NONE")
     sources = [path for part in ("core", "hostagent", "plugins") for path in (ROOT / part).rglob("*.py")]
     sources = [path for path in sources if path.parent.name != "pod"]  # scripts for images that lack Windlass
+    sources.remove(ROOT / "plugins/storage/windlass_storage/remote/filesystem/webdav.py")  # it has the preceding test
     assert [path for path in sources if builder.search(path.read_text())] == [ROOT / "core/windlass/tls.py"]

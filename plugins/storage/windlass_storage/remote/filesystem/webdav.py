@@ -180,4 +180,8 @@ def _read(response: HTTPResponse) -> _Response:
 
 @cache
 def _tls_context() -> ssl.SSLContext:
-    return ssl.create_default_context()
+    """This process cannot import `windlass.tls`. It must trust no server that rclone rejects, but may reject more."""
+    context = ssl.create_default_context()
+    context.hostname_checks_common_name = False
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context

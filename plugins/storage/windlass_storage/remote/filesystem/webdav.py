@@ -180,7 +180,7 @@ def _read(response: HTTPResponse) -> _Response:
 
 @cache
 def _tls_context() -> ssl.SSLContext:
-    """This process cannot import `windlass.tls`. It must trust no server that rclone rejects, but may reject more."""
+    """Return a context that trusts no server that rclone rejects. This process cannot import `windlass.tls`."""
     context = ssl.create_default_context()
     context.hostname_checks_common_name = False
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT

@@ -49,7 +49,8 @@ def shell(machine):
         "/root/backup-passphrase": f"{root}/passphrase",
         "@daily": f"'0 {(datetime.now(UTC).hour + 12) % 24} * * *'",  # not while the tests run
     }
-    return OperatorsShell(machine.environment, root, replacements, VARYING, [Machine("machine1", machine.data_dir)])
+    machines = [Machine("machine1", machine.data_dir)]
+    return OperatorsShell(machine.environment, root, replacements, VARYING, machines=machines)
 
 
 def test_a_cluster_starts_and_stops(machine, shell):

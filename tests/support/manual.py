@@ -93,7 +93,7 @@ class Shell:
     folder: Path
     replacements: dict[str, str] = field(default_factory=dict)
     varying: tuple[str, ...] = ()
-    section_seconds: int = COMMAND_TIMEOUT
+    section_seconds: int = field(default=COMMAND_TIMEOUT, kw_only=True)
 
     def follow(self, page, heading):
         """Save the files of a section, run its commands, check the output that it shows, and return all output."""

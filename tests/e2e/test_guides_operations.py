@@ -2,7 +2,6 @@
 
 import os
 import zipfile
-from datetime import UTC, datetime
 
 import pytest
 
@@ -47,7 +46,6 @@ def shell(machine):
         "/mnt/backups/windlass": f"{root}/scheduled",
         "/mnt/backups": f"{root}/repository",
         "/root/backup-passphrase": f"{root}/passphrase",
-        "@daily": f"'0 {(datetime.now(UTC).hour + 12) % 24} * * *'",  # not while the tests run
     }
     machines = [Machine("machine1", machine.data_dir)]
     return OperatorsShell(machine.environment, root, replacements, VARYING, machines=machines)

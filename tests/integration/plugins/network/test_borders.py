@@ -80,7 +80,10 @@ async def test_another_node_routes_to_pods_only_if_there_is_no_tunnel(lab, mode,
     node = await lab.node(lab.host, "192.0.2.1", mode=mode)
     await node.bridge.set_peers([NodePeer("node-2", ["192.0.2.2"], ["10.244.2.0/24"])])
     _, ips = await lab.pod(node)
-    assert is_closed(lab.neighbour, ips[0]) != is_trusted
+    if is_trusted:
+        assert connect(lab.neighbour, ips[0]) == "open"
+    else:
+        assert is_closed(lab.neighbour, ips[0])
 
 
 async def test_a_neighbour_cannot_use_the_tunnel_to_another_node(lab):

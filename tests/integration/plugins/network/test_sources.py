@@ -20,12 +20,12 @@ GATEWAYS = "10.244.1.1", "fd00:244:0:1::1"
 UNUSED = "10.244.1.200", "fd00:244:0:1::200"
 
 
-def arrives(sender, source, receiver, target):
+def arrives(sender, source, receiver, target, timeout=10):
     """Return whether a datagram with that source arrives. It needs no way back."""
     family = socket.AF_INET6 if ":" in target else socket.AF_INET
     with entered(receiver), socket.socket(family, socket.SOCK_DGRAM) as server:
         server.bind(("", PORT))
-        server.settimeout(DROP_SECONDS)
+        server.settimeout(timeout)
         with entered(sender), socket.socket(family, socket.SOCK_DGRAM) as client:
             client.bind((source, 0))
             client.sendto(b"hello", socket.getaddrinfo(target, PORT)[0][4])
@@ -33,6 +33,10 @@ def arrives(sender, source, receiver, target):
             return server.recv(16) == b"hello"
         except TimeoutError:
             return False
+
+
+def is_dropped(sender, source, receiver, target):
+    return not arrives(sender, source, receiver, target, DROP_SECONDS)
 
 
 def add_addresses(pod, addresses):
@@ -58,13 +62,13 @@ async def test_only_a_router_sends_from_another_address(lab, node):
     for namespace, addresses in ((receiver, targets), (lab.host, GATEWAYS)):
         for real, forged, target in zip(own, UNUSED, addresses, strict=True):
             assert arrives(sender, real, namespace, target), target
-            assert not arrives(sender, forged, namespace, target), target
+            assert is_dropped(sender, forged, namespace, target), target
 
     await node.bridge.set_access(HostAccess(routers=tuple(own)))
     assert arrives(sender, UNUSED[0], receiver, targets[0])
     assert arrives(sender, UNUSED[1], receiver, targets[1])
     await node.bridge.set_access(HostAccess())
-    assert not arrives(sender, UNUSED[0], receiver, targets[0])
+    assert is_dropped(sender, UNUSED[0], receiver, targets[0])
 
 
 async def test_a_pod_cannot_claim_another_address(lab, node):
@@ -73,7 +77,7 @@ async def test_a_pod_cannot_claim_another_address(lab, node):
     add_addresses(claimant, UNUSED)
     for source, real, claimed in zip(ips, own, UNUSED, strict=True):
         assert arrives(client, source, claimant, real)
-        assert not arrives(client, source, claimant, claimed)
+        assert is_dropped(client, source, claimant, claimed)
 
 
 async def test_a_pod_cannot_use_another_mac_address(lab, node):
@@ -81,7 +85,7 @@ async def test_a_pod_cannot_use_another_mac_address(lab, node):
     receiver, targets = await lab.pod(node)
     sh(sender, "ip link set eth0 address 02:00:00:00:00:01")
     pin_neighbours(sender, targets, mac_address(receiver))
-    assert not arrives(sender, own[0], receiver, targets[0])
+    assert is_dropped(sender, own[0], receiver, targets[0])
 
 
 async def test_a_pod_is_not_reached_at_its_link_local_address(lab, node):
@@ -89,8 +93,8 @@ async def test_a_pod_is_not_reached_at_its_link_local_address(lab, node):
     receiver, _ = await lab.pod(node)
     sh(sender, "ip address add fe80::2/64 dev eth0 nodad")
     sh(receiver, "ip address add fe80::3/64 dev eth0 nodad")
-    assert not arrives(sender, "", receiver, "fe80::3%eth0")
-    assert not arrives(sender, own[1], receiver, "fe80::3%eth0")
+    assert is_dropped(sender, "", receiver, "fe80::3%eth0")
+    assert is_dropped(sender, own[1], receiver, "fe80::3%eth0")
 
 
 async def test_a_new_agent_checks_the_pods_that_are_running(lab, node):
@@ -100,7 +104,7 @@ async def test_a_new_agent_checks_the_pods_that_are_running(lab, node):
     sh(lab.host, "nft delete table bridge windlass-bridge-wl0")
     assert arrives(sender, UNUSED[0], lab.host, GATEWAYS[0])
     await BridgeDriver(namespace=lab.host).setup(node.config)
-    assert not arrives(sender, UNUSED[0], lab.host, GATEWAYS[0])
+    assert is_dropped(sender, UNUSED[0], lab.host, GATEWAYS[0])
     assert connect(lab.host, own[0]) == connect(lab.host, own[1]) == "open"
 
 

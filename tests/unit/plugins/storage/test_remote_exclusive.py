@@ -70,6 +70,14 @@ def test_directory_does_not_take_the_name_of_such_a_file(server, mount):
         mount.make_directory(ROOT, "new")
 
 
+def test_rename_does_not_replace_such_a_file(server, mount):
+    server.entries["new"] = Entry(False, 7, 1)
+    with pytest.raises(FileExistsError):
+        mount.rename(ROOT, "old", ROOT, "new")
+    assert mount.lookup(ROOT, "old").size == 1
+    assert mount.lookup(ROOT, "new").size == 7
+
+
 def test_file_that_would_replace_any_other_is_created_without_a_request(server, mount):
     mount.create(ROOT, "new", os.O_WRONLY | os.O_TRUNC, 0)
     assert server.listings == 1

@@ -148,9 +148,7 @@ class Tunnel:
                 is_reusable = await self._download(connection)
                 upload.cancel()
             if self._channels.was_cut:
-                report("the connection to the pod was lost")
-                with suppress(OSError):  # reset it: the local client would take a regular close for the end of the data
-                    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                _fail(connection, "the connection to the pod was lost")
         return is_reusable
 
     async def request_next(self) -> bool:
@@ -179,5 +177,12 @@ class Tunnel:
                 elif channel == DATA:
                     await asyncio.get_running_loop().sock_sendall(connection, data)
                 elif channel == ERRORS:
-                    report(data.decode(errors="replace"))
+                    _fail(connection, data.decode(errors="replace"))
         return False
+
+
+def _fail(connection: socket.socket, reason: str) -> None:
+    """Report an error, and reset the connection at its close. Its client would take a regular one for the data's end."""
+    report(reason)
+    with suppress(OSError):
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

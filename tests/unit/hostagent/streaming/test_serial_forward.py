@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import struct
 from contextlib import asynccontextmanager
 from unittest.mock import Mock
 
@@ -17,7 +18,11 @@ TIMEOUT_SECONDS = 20
 
 
 async def repeat_line(reader, writer):
-    writer.write(await reader.readline())
+    line = await reader.readline()
+    if line == b"reset\n":
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    else:
+        writer.write(line)
     writer.close()
 
 
@@ -113,6 +118,13 @@ async def test_consecutive_connections_share_a_websocket(forward, is_serial, is_
     for number in range(5):
         assert await forward.exchange(b"%d\n" % number) == b"%d\n" % number
     assert forward.opened == opened
+
+
+async def test_a_reset_by_the_pod_reaches_only_its_client(forward):
+    with pytest.raises(ConnectionResetError):
+        await forward.exchange(b"reset\n")
+    assert await forward.exchange(b"next\n") == b"next\n"
+    assert forward.opened == 1
 
 
 async def test_an_open_connection_has_its_websocket_alone(forward):

@@ -182,7 +182,7 @@ class Tunnel:
 
 
 def _fail(connection: socket.socket, reason: str) -> None:
-    """Report an error, and reset the connection at its close. Its client would take a regular one for the data's end."""
+    """Report an error, and reset the connection. Its client would take a regular close for the end of the data."""
     report(reason)
     with suppress(OSError):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

@@ -402,7 +402,7 @@ class Operations:
     def _rename_file(self, file: File, target: Directory, name: str) -> None:
         replaced = target.children.get(name)
         if replaced is None and self._tree.was_overlooked(target, name):
-            # The caller may have checked that the name is free, as `mv -n` does. After ESTALE, the kernel would replace it.
+            # `mv -n` has checked that the name is free. After ESTALE, the kernel would retry and replace the file.
             raise OSError(errno.EEXIST, "the server has that name")
         if isinstance(replaced, Directory):
             raise OSError(errno.EISDIR, "another node has created a directory")

@@ -6,6 +6,7 @@ Callers come here only after validation has failed, so valid writes pay nothing.
 """
 
 import re
+from collections.abc import Hashable
 from typing import Any, NamedTuple
 
 from windlass.apimachinery.decoding.decode import decode
@@ -29,7 +30,7 @@ class _Violation(NamedTuple):
 
     path: str
     message: str
-    value: Any
+    value: Hashable
 
 
 class _ExhaustiveReport(Report):
@@ -87,25 +88,25 @@ def _checked(kind: KindDefinition, errors: list[FieldError]) -> list[FieldError]
     return [error for error in errors if not f"{KEY.sub('', error.field)}.".startswith(unchecked)]
 
 
-def _inherited(backend: Backend, kind: KindDefinition, obj: Obj, old: Obj | None) -> list[_Violation]:
+def _inherited(backend: Backend, kind: KindDefinition, obj: Obj, old: Obj | None) -> set[_Violation]:
     if old is not None:
         stored, errors = _stored_errors(kind, old)
-        return [_violation(error, stored) for error in errors]
+        return {_violation(error, stored) for error in errors}
     reference = get_controller_of(obj) or {}
     owner_kind = backend.scheme.by_kind(reference.get("apiVersion", ""), reference.get("kind", ""))
     if owner_kind is None or owner_kind.custom:
-        return []
+        return set()
     namespace = obj["metadata"].get("namespace", "") if owner_kind.namespaced else ""
     owner = backend.reader.get(owner_kind.resource.qualified, namespace, reference.get("name", ""))
     if owner is None or owner["metadata"]["uid"] != reference.get("uid"):
-        return []
+        return set()
     stored, errors = _stored_errors(owner_kind, dict(owner))
     # A template's path is the created object's with a prefix, such as `spec.template.`.
-    return [
+    return {
         violation._replace(path=violation.path.split(".", depth)[-1])
         for violation in (_violation(error, stored) for error in owner_kind.strategy.inheritable(errors, stored))
         for depth in range(violation.path.count(".") + 1)
-    ]
+    }
 
 
 def _stored_errors(kind: KindDefinition, stored: Obj) -> tuple[Obj, list[FieldError]]:
@@ -116,13 +117,20 @@ def _stored_errors(kind: KindDefinition, stored: Obj) -> tuple[Obj, list[FieldEr
     return obj, errors
 
 
-def _without(errors: list[FieldError], obj: Obj, inherited: list[_Violation]) -> list[FieldError]:
+def _without(errors: list[FieldError], obj: Obj, inherited: set[_Violation]) -> list[FieldError]:
     return [error for error in errors if _violation(error, obj) not in inherited] if inherited else errors
 
 
 def _violation(error: FieldError, obj: Obj) -> _Violation:
     value = _value_at(obj, error.field) if error.reason in WITHOUT_VALUE else None
-    return _Violation(INDEX.sub("[]", error.field), error.message, value)
+    return _Violation(INDEX.sub("[]", error.field), error.message, _frozen(value))
+
+
+def _frozen(value: Any) -> Hashable:
+    """Return a hashable form of a JSON value. Two are equal exactly if the values are."""
+    if isinstance(value, dict):
+        return frozenset((key, _frozen(item)) for key, item in value.items())
+    return tuple(map(_frozen, value)) if isinstance(value, list) else value
 
 
 def _value_at(value: Any, path: str) -> Any:

@@ -247,7 +247,8 @@ def _strategy_errors(backend: Backend, target: Target, new: Obj, old: Obj) -> li
 def _forbidden_changes(target: Target, new: Obj, old: Obj) -> list[FieldError]:
     errors = [*_strategy(target).validate_update(new, old)]
     declared = [] if target.kind.custom else immutable_changes(target.kind.schema, new, old)
-    return errors + [error for error in declared if error not in errors]
+    reported = set(errors)
+    return errors + [error for error in declared if error not in reported]
 
 
 async def _commit(

@@ -102,10 +102,12 @@ def _validate_node_id(node_id: str, path: str) -> list[FieldError]:
 
 def _validate_keys(keys: Sequence[str], path: str) -> list[FieldError]:
     found = []
+    seen = set()
     for index, key in enumerate(keys):
         found += invalid_each(f"{path}[{index}]", key, names.validate_qualified_name(key))
-        if key in keys[:index]:
+        if key in seen:
             found.append(duplicate(f"{path}[{index}]", key))
+        seen.add(key)
     return found
 
 

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import (
     duplicate,
+    duplicates,
     forbidden,
     immutable,
     invalid,
@@ -111,15 +112,16 @@ def validate_parameters(parameters: Mapping[str, str]) -> list[FieldError]:
 
 def _validate_topologies(terms: Sequence[ObjView]) -> list[FieldError]:
     found = []
-    seen: list[dict[str, set[str]]] = [{}]  # an empty term is rejected too
+    seen: set[frozenset[tuple[str, frozenset[str]]]] = {frozenset()}  # an empty term is rejected too
     for place, term in enumerate(terms):
         labels = {
-            requirement.get("key"): set(requirement.get("values") or ())
+            requirement.get("key"): frozenset(requirement.get("values") or ())
             for requirement in term.get("matchLabelExpressions") or ()
         }
-        if labels in seen:
+        identity = frozenset(labels.items())
+        if identity in seen:
             found.append(invalid(f"allowedTopologies[{place}]", term, "must not be empty or repeat an earlier term"))
-        seen.append(labels)
+        seen.add(identity)
         keys: set[str] = set()
         for index, expression in enumerate(term.get("matchLabelExpressions") or []):
             path = f"allowedTopologies[{place}].matchLabelExpressions[{index}]"
@@ -133,9 +135,7 @@ def _validate_topologies(terms: Sequence[ObjView]) -> list[FieldError]:
 
 
 def _validate_topology_values(values: Sequence[str], path: str) -> list[FieldError]:
-    if not values:
-        return [required(path)]
-    return [duplicate(f"{path}[{index}]", value) for index, value in enumerate(values) if value in values[:index]]
+    return duplicates(path, values) if values else [required(path)]
 
 
 KINDS = (builtin_kind(STORAGECLASSES, StorageClass, StorageClassStrategy(), short_names=("sc",)),)

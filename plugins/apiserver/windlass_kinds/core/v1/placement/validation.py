@@ -146,8 +146,9 @@ def _validate_pod_term(term: Mapping[str, Any], path: str) -> list[FieldError]:
         found += _validate_label_keys(keys, f"{path}.{field}")
         if keys and term.get("labelSelector") is None:
             found.append(forbidden(f"{path}.{field}", "must not be specified when labelSelector is not set"))
+    mismatched = set(term.get("mismatchLabelKeys") or ())
     for index, key in enumerate(term.get("matchLabelKeys") or []):
-        if key in (term.get("mismatchLabelKeys") or []):
+        if key in mismatched:
             found.append(
                 invalid(f"{path}.matchLabelKeys[{index}]", key, "exists in both matchLabelKeys and mismatchLabelKeys")
             )

@@ -1,5 +1,6 @@
 """Portability rules for a pod's containers, volumes and placement."""
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -106,10 +107,12 @@ def _validate_mounts(container: Spec, path: str, *, is_ephemeral: bool) -> Error
         for field in ("subPath", "subPathExpr"):
             if is_ephemeral and mount.get(field):
                 yield forbidden(f"{place}.{field}", "cannot be set for an Ephemeral Container")
-    names = [device.get("name") for device in container.get("volumeDevices") or ()]
-    for index, name in enumerate(names):
-        if name in names[:index]:
+    seen = set()
+    for index, device in enumerate(container.get("volumeDevices") or ()):
+        name = device.get("name")
+        if name in seen:
             yield invalid(f"{path}.volumeDevices[{index}].name", name, "must be unique")
+        seen.add(name)
 
 
 def _validate_apparmor(holder: Spec, path: str) -> Errors:
@@ -208,12 +211,10 @@ def _validate_label_keys(spec: Spec, path: str) -> Errors:
     terms += pod_affinity_terms(spec.get("affinity") or {}, f"{path}.affinity")
     for place, term in terms:
         selector = term.get("labelSelector") or {}
-        used = [
-            *(selector.get("matchLabels") or ()),
-            *(requirement.get("key") for requirement in selector.get("matchExpressions") or ()),
-        ]
+        uses = Counter(requirement.get("key") for requirement in selector.get("matchExpressions") or ())
+        uses.update(list(selector.get("matchLabels") or ()))
         for index, key in enumerate(term.get("matchLabelKeys") or ()):
-            if used.count(key) > 1:
+            if uses[key] > 1:
                 yield invalid(
                     f"{place}.matchLabelKeys[{index}]", key, "exists in both matchLabelKeys and labelSelector"
                 )

@@ -112,18 +112,21 @@ async def run(
         failures += status >= 300
 
     loop = asyncio.get_running_loop()
-    made = await asyncio.gather(
-        *(loop.create_connection(lambda: Connection(take, record), host, port, ssl=context) for _ in range(clients))
-    )
-    # Clients keep their connections. In TLS 1.3 the server still verifies the client's certificate when the client is
-    # done: sixty-four of these at once would be the 99th percentile of what follows, so each has one answer first.
-    for _, protocol in made:
+
+    async def connect():
+        _, protocol = await loop.create_connection(lambda: Connection(take, record), host, port, ssl=context)
+        # In TLS 1.3 the server still verifies the client's certificate when the client is done. Sixty-four of these at
+        # once would be the 99th percentile of what follows, so each connection has one response first. It must not wait
+        # for the other handshakes: the server closes a connection that sends no request within ten seconds.
         protocol.greet()
-    await asyncio.gather(*(protocol.greeted for _, protocol in made))
+        await protocol.greeted
+        return protocol
+
+    protocols = await asyncio.gather(*(connect() for _ in range(clients)))
     started = time.perf_counter()
-    for _, protocol in made:
+    for protocol in protocols:
         protocol.send()
-    await asyncio.gather(*(protocol.done for _, protocol in made))
+    await asyncio.gather(*(protocol.done for protocol in protocols))
     elapsed = time.perf_counter() - started
     latencies.sort()
     return {

@@ -29,7 +29,13 @@ class ControlPlane:
 
     async def send(self, requests, clients=CLIENTS, *, may_fail=False):
         """Send encoded requests over `clients` connections. Return the results of `load.run`."""
-        result = await load.run(HOST, self.port, self.tls, lambda n: requests[n - 1 : n], len(requests), clients)
+        try:
+            result = await load.run(HOST, self.port, self.tls, lambda n: requests[n - 1 : n], len(requests), clients)
+        except OSError as error:
+            for process in self.processes:  # their logs are deleted on the way out
+                error.add_note(f"The log of {process.name} ends with:\n{process.log.read_text()[-2000:]}")
+            error.add_note(f"The server was {self.name} on port {self.port}.")
+            raise
         if result["failures"] and not may_fail:
             raise RuntimeError(f"{self.name} rejected {result['failures']} requests like {requests[0][:200]!r}")
         return result

@@ -1,5 +1,7 @@
-"""The scheduler's benchmarks use a fake API, which must keep up with the real client and informers."""
+"""The benchmarks' own parts work: the load generator, and the fake API that the scheduler's benchmarks use."""
 
+import asyncio
+import runpy
 import subprocess
 import sys
 
@@ -18,3 +20,31 @@ def test_the_scheduler_binds_pods_through_the_fake_api():
     result = subprocess.run(command, cwd=ROOT / "bench", capture_output=True, text=True, check=False, timeout=60)
     assert result.returncode == 0, result.stderr
     assert float(result.stdout) > 0
+
+
+async def test_a_load_connection_sends_its_first_request_while_others_still_connect(monkeypatch):
+    """The API server closes a connection that stays silent, and on a busy machine the other handshakes take longer."""
+    load = runpy.run_path(str(ROOT / "bench/load.py"))
+    has_request = asyncio.Event()
+    loop = asyncio.get_running_loop()
+    create_connection = loop.create_connection
+    is_first = iter([True, False])
+
+    async def connect_in_turn(*arguments, **options):
+        if not next(is_first):
+            await has_request.wait()
+        return await create_connection(*arguments, **options)
+
+    async def respond(reader, writer):
+        while line := await reader.readline():
+            if line == b"\r\n":
+                has_request.set()
+                writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+        writer.close()
+
+    monkeypatch.setattr(loop, "create_connection", connect_in_turn)
+    async with await asyncio.start_server(respond, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        result = await load["run"]("127.0.0.1", port, None, lambda _: [load["request"]("GET", "/")], 4, 2)
+    assert len(result["latencies_ms"]) == 4
+    assert result["failures"] == 0

@@ -29,9 +29,11 @@ YOUNG_IN_BLOCKS = 500_000
 """The first threshold inside `seldom_collecting`."""
 OLDER = (50, 100)
 """The second and third thresholds that go with both."""
+DAEMON_YOUNG = 30_000
+"""More than the requests in flight have. A collection that they started would examine what is about to be freed."""
 IS_INCREMENTAL = sys.version_info < (3, 14, 5)
 """Whether automatic collections and `gc.collect(1)` also mark old objects, which can take as long as a full one."""
-DAEMON_THRESHOLDS = (YOUNG_IN_BLOCKS if IS_INCREMENTAL else 8000, 0, 2**31 - 1)
+DAEMON_THRESHOLDS = (YOUNG_IN_BLOCKS if IS_INCREMENTAL else DAEMON_YOUNG, 0, 2**31 - 1)
 """Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
 YOUNG_INTERVAL_SECONDS = 0.03
 """For informers, which keep dozens of containers for each object."""

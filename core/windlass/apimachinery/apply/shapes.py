@@ -17,7 +17,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple, Protocol
 
 from windlass.apimachinery.apply.fieldset import LEAF, SELF, FieldSet, is_member
-from windlass.apimachinery.apply.steps import FIELD, key_step, step_text, value_step
+from windlass.apimachinery.apply.steps import FIELD, key_step, named_step, step_text, value_step
 from windlass.apimachinery.report import MAX_FINDINGS
 
 
@@ -108,7 +108,10 @@ class FieldsShape:
             step = self._steps.get(key) or self.typed(key)
             if step is None:
                 continue
-            below = LEAF if step[1] is None else step[1].extract(item, added=added)
+            if step[1] is None:
+                node[step[0]] = LEAF
+                continue
+            below = step[1].extract(item, added=added)
             if key not in self._steps:  # the key of a map is a field itself
                 node[step[0]] = {SELF: LEAF, **below} if below else LEAF
             elif below is not None:
@@ -131,10 +134,10 @@ class FieldsShape:
             step = self._steps.get(key) or self.typed(key)
             if step is None:
                 continue
-            if before is _ABSENT:
-                _set_child(changed, step[0], extract(step[1], item, added=True))
-            elif step[1] is None:
+            if step[1] is None:
                 changed[step[0]] = LEAF
+            elif before is _ABSENT:
+                _set_child(changed, step[0], step[1].extract(item, added=True))
             else:
                 differs = step[1].compare(before, item)
                 _set_child(changed, step[0], differs.changed)
@@ -155,10 +158,13 @@ class FieldsShape:
             return applied
         merged = dict(live)
         for key, item in applied.items():
-            step = self.typed(key)
-            is_ignored = item is None and key in live and key in self._steps and key not in self._nullable
-            if step is not None and not (is_ignored and step[1] is not None):
-                merged[key] = merge(step[1], live[key], item) if key in live else item
+            step = self._steps.get(key) or self.typed(key)
+            if step is None:
+                continue
+            if step[1] is None or key not in live:
+                merged[key] = item
+            elif item is not None or key not in self._steps or key in self._nullable:
+                merged[key] = step[1].merge(live[key], item)
         return merged
 
     def prune(self, value: Any, fields: FieldSet) -> Any:
@@ -258,6 +264,7 @@ class ItemsShape:
     def __init__(self, keys: Mapping[str, Any], item: Typed) -> None:
         """Take the names of the keys with their defaults (None: no default)."""
         self._defaults = sorted(keys.items())
+        self._only_key = next(iter(keys)) if len(keys) == 1 else None
         self.item = item
 
     def keys_of(self, item: Any) -> dict[str, Any]:
@@ -266,7 +273,10 @@ class ItemsShape:
 
     def step_to(self, item: Any) -> str:
         """Return the step to an item."""
-        return key_step(self.keys_of(item)) if type(item) is dict else value_step(item)
+        if type(item) is not dict:
+            return value_step(item)
+        name = item.get(self._only_key)
+        return named_step(self._only_key, name) if type(name) is str else key_step(self.keys_of(item))
 
     def extract(self, value: Any, *, added: bool) -> FieldSet | None:
         """Return the node of a value: each item counts as a field beside its own fields."""
@@ -285,9 +295,9 @@ class ItemsShape:
             return Comparison({self.step_to(item): self._item_node(item, added=True) for item in new} or None, None)
         if len(old) == len(new):
             # Nearly every update: the same items in the same order, and most of them equal.
-            pairs = [(before, after) for before, after in zip(old, new, strict=True) if before != after]
-            if all(self.step_to(before) == self.step_to(after) for before, after in pairs):
-                return self._compare_pairs(pairs)
+            in_place = self._compare_in_place(old, new)
+            if in_place is not None:
+                return in_place
         changed: FieldSet = {}
         removed: FieldSet = {}
         before = self._by_step(old)
@@ -332,12 +342,17 @@ class ItemsShape:
                 kept.append(item if self.item is None else self.item.prune(item, node))
         return kept
 
-    def _compare_pairs(self, pairs: list[tuple[Any, Any]]) -> Comparison:
+    def _compare_in_place(self, old: list[Any], new: list[Any]) -> Comparison | None:
+        """Compare the items at equal positions. Return None if two of them have different keys."""
+        pairs = [
+            (self.step_to(after), before, after) for before, after in zip(old, new, strict=True) if before != after
+        ]
+        if any(self.step_to(before) != step for step, before, _ in pairs):
+            return None
         changed: FieldSet = {}
         removed: FieldSet = {}
-        for old, new in pairs:
-            differs = compare(self.item, old, new)
-            step = self.step_to(new)
+        for step, before, after in pairs:
+            differs = compare(self.item, before, after)
             _set_child(changed, step, differs.changed)
             _set_child(removed, step, differs.removed)
         return Comparison(changed or None, removed or None)
@@ -365,6 +380,8 @@ def _order(ours: list[str], theirs: list[str]) -> list[str]:
 
     Items of the second keep their order, and items only in the first stay before their successors.
     """
+    if ours == theirs:
+        return theirs
     first = set(ours)
     second = set(theirs)
     shared = [step for step in theirs if step in first]
@@ -395,11 +412,11 @@ def duplicates(shape: Typed, value: Any, steps: tuple[str, ...] = ()) -> list[tu
     found = []
     if type(value) is dict and isinstance(shape, FieldsShape):
         for key, item in value.items():
-            if type(item) in (dict, list):
+            if type(item) is dict or type(item) is list:
                 step = shape.typed(key)
                 if step is not None and step[1] is not None:
                     found += duplicates(step[1], item, (*steps, step[0]))
-    elif type(value) is list and isinstance(shape, ItemsShape | SetShape):
+    elif type(value) is list and isinstance(shape, (ItemsShape, SetShape)):
         seen: set[str] = set()
         for item in value:
             if len(found) >= MAX_FINDINGS:

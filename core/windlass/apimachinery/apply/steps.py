@@ -5,6 +5,8 @@ from typing import Any
 
 import orjson
 
+from windlass.caches import bounded_cache
+
 FIELD = "f:"
 KEY = "k:"
 VALUE = "v:"
@@ -13,6 +15,12 @@ VALUE = "v:"
 def key_step(keys: dict[str, Any]) -> str:
     """Return the step to the item of a list that has these keys, which are sorted by name."""
     return KEY + orjson.dumps(keys).decode()
+
+
+@bounded_cache(1024, max_bytes=1 << 20)
+def named_step(key: str, name: str) -> str:
+    """Like `key_step` for one key with a string. Objects share the names of containers, variables and conditions."""
+    return key_step({key: name})
 
 
 def value_step(value: Any) -> str:

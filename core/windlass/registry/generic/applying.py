@@ -4,7 +4,7 @@ An apply decodes the configuration and merges it into the current object. From t
 except that the merge computes the managed fields.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import orjson
@@ -237,12 +237,15 @@ def _decode(context: RequestContext, target: Target, body: Body) -> Obj:
 
 def without_defaults(decoded: Any, raw: Any) -> Any:
     """Return a decoded value without what the decoder filled in. A null stays: its sender owns the field."""
-    if isinstance(decoded, Mapping) and isinstance(raw, Mapping):
-        return {
-            key: None if value is None else without_defaults(decoded[key], value)
-            for key, value in raw.items()
-            if key in decoded or value is None
-        }
+    if isinstance(decoded, dict) and isinstance(raw, dict):
+        sent: Obj = {}
+        for key, value in raw.items():
+            if value is None:
+                sent[key] = None
+            elif key in decoded:
+                item = decoded[key]
+                sent[key] = item if type(item) is str else without_defaults(item, value)
+        return sent
     if isinstance(decoded, list) and isinstance(raw, list) and len(decoded) == len(raw):
-        return [without_defaults(item, sent) for item, sent in zip(decoded, raw, strict=True)]
+        return list(map(without_defaults, decoded, raw, strict=True))
     return decoded

@@ -83,7 +83,9 @@ def _drop_lifecycle(spec: Obj, lifecycle: Obj) -> None:
 def _amounts(spec: Obj) -> Iterator[Obj]:
     yield spec.get("overhead") or {}
     for holder in (spec, *all_containers(spec)):
-        yield from ((holder.get("resources") or {}).get(part) or {} for part in ("limits", "requests"))
+        if resources := holder.get("resources"):
+            yield resources.get("limits") or {}
+            yield resources.get("requests") or {}
     for volume in spec.get("volumes") or ():
         claim = ((volume.get("ephemeral") or {}).get("volumeClaimTemplate") or {}).get("spec") or {}
         yield from (claim.get("resources") or {}).values()

@@ -17,6 +17,7 @@ import uvloop
 
 END_OF_HEADERS = b"\r\n\r\n"
 JSON = "application/json"
+CONNECT_ATTEMPTS = 3
 
 
 class Connection(asyncio.Protocol):
@@ -77,9 +78,9 @@ class Connection(asyncio.Protocol):
         self.send()
 
     def connection_lost(self, error):
-        for waited in (self.greeted, self.done):
-            if not waited.done():
-                waited.set_exception(error or ConnectionError("the server closed the connection"))
+        waited = self.done if self.greeted.done() else self.greeted
+        if not waited.done():
+            waited.set_exception(error or ConnectionError("the server closed the connection"))
 
 
 async def run(
@@ -122,7 +123,16 @@ async def run(
         await protocol.greeted
         return protocol
 
-    protocols = await asyncio.gather(*(connect() for _ in range(clients)))
+    async def connect_with_retries():
+        """On a starved machine, either side can miss those ten seconds. The clock has not started yet."""
+        for _ in range(CONNECT_ATTEMPTS - 1):
+            try:
+                return await connect()
+            except ConnectionError as error:
+                print(f"port {port}: connecting again after {error!r}", file=sys.stderr)
+        return await connect()
+
+    protocols = await asyncio.gather(*(connect_with_retries() for _ in range(clients)))
     started = time.perf_counter()
     for protocol in protocols:
         protocol.send()

@@ -23,6 +23,11 @@ WORKERS = 16
 """A small workload creates one or two pods at a time, and the API server handles concurrent writes at a lower cost."""
 
 
+def without_spec(workload: Obj) -> Obj:
+    """Return a workload for a status write. The API server ignores a spec there, but has to decode it first."""
+    return {key: value for key, value in workload.items() if key != "spec"}
+
+
 class WorkloadController(KeyedController):
     """A key is one workload. Pods are counted only in caches that show all of its writes, so it never overshoots.
 
@@ -76,4 +81,4 @@ class WorkloadController(KeyedController):
 
     async def _report(self, key: str, workload: Obj, status: Obj) -> None:
         if not is_same_status(workload.get("status"), status):
-            self._written.wrote(key, await self._update_status(self._resource, workload, status))
+            self._written.wrote(key, await self._update_status(self._resource, without_spec(workload), status))

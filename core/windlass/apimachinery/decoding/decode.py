@@ -41,7 +41,7 @@ from windlass.apimachinery.types import BUILT_IN_MODULES
 from windlass.caches import transient
 from windlass.errors import FieldError
 
-__all__ = ["TYPE_INVALID", "Decoded", "decode", "decode_as_sent", "decode_field", "struct_of"]
+__all__ = ["TYPE_INVALID", "Decoded", "decode", "decode_as_sent", "decode_field", "decode_without", "struct_of"]
 
 KNOWN_SCHEMAS = 8192
 """How many compiled schemas are cached. Only custom resources whose definitions keep changing reach the limit."""
@@ -73,6 +73,13 @@ def decode_as_sent(schema: type[ObjectSchema], raw: Mapping[str, Any]) -> Decode
     report = Report(_type_name(schema))
     report.is_partial = True
     obj = _object_decoder(schema, "")(raw, report, None)
+    return Decoded({} if obj is DROP else obj, report.unknown, report.errors)
+
+
+def decode_without(schema: type[ObjectSchema], raw: Mapping[str, Any], field: str) -> Decoded:
+    """Like `decode`, but neither require nor default one top-level field."""
+    report = Report(_type_name(schema))
+    obj = _object_decoder(schema, struct_of(schema), field)(raw, report, None)
     return Decoded({} if obj is DROP else obj, report.unknown, report.errors)
 
 
@@ -257,14 +264,14 @@ def _map_decoder(field: MapOf, value_type: str) -> Decoder:
 
 @transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
-def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:
-    decoder = _fields_decoder(schema, struct)
+def _object_decoder(schema: type[ObjectSchema], struct: str, unfilled: str | None = None) -> ObjectDecoder:
+    decoder = _fields_decoder(schema, struct, unfilled)
     if issubclass(schema, TranslatedSchema) and schema.has_hooks:
         return translated.hooks_decoder(schema, decoder)
     return decoder
 
 
-def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
+def _fields_decoder(schema: type[ObjectSchema], struct: str, unfilled: str | None) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
     fields = schema.wire_fields()
     go_fields = json_fields(struct) if struct else {}
     plain_types = {name: plain_type(field) for name, field in fields.items()}
@@ -275,7 +282,7 @@ def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  
     decoders |= {name: _memoized_decoder(decoders[name]) for name in schema.often_equal}
     absent = {name: absent_type(field, go_fields.get(name)) for name, field in fields.items()}
     filler_of = {name: filler(name, field, go_fields.get(name), decoders[name]) for name, field in fields.items()}
-    fillers = tuple((name, fill) for name, fill in filler_of.items() if fill is not None)
+    fillers = tuple((name, fill) for name, fill in filler_of.items() if fill is not None and name != unfilled)
     checks = tuple(schema.object_checks)
     wanted = f"v1.{_type_name(schema)}"
     plain_of = plain.get

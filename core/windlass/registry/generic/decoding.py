@@ -6,7 +6,7 @@ from typing import Any
 import orjson
 
 from windlass.aio.fairness import offload
-from windlass.apimachinery.decoding.decode import KNOWN_SCHEMAS, Decoded, decode, struct_of
+from windlass.apimachinery.decoding.decode import KNOWN_SCHEMAS, Decoded, decode, decode_without, struct_of
 from windlass.apimachinery.decoding.outdated import decode_update
 from windlass.apimachinery.schema import ObjectSchema
 from windlass.apimachinery.scheme import KindDefinition
@@ -58,7 +58,17 @@ def decode_body(
     Unknown and repeated fields are rejected (Strict, 400), reported in warnings (Warn) or ignored (Ignore). A value of
     the wrong JSON type is always a 400. `old` is the stored object, whose spec a patch may have left in the body.
     """
-    decoded = decode_over(kind, check_kind(kind, body.value), old)
+    return _reported(kind, decode_over(kind, check_kind(kind, body.value), old), body, context)
+
+
+def decode_without_spec(kind: KindDefinition, body: Body, context: RequestContext) -> tuple[Obj, list[FieldError]]:
+    """Like `decode_body` for a small body that has no spec and needs none. The result has none either."""
+    return _reported(kind, decode_without(kind.schema, check_kind(kind, body.value), "spec"), body, context)
+
+
+def _reported(
+    kind: KindDefinition, decoded: Decoded, body: Body, context: RequestContext
+) -> tuple[Obj, list[FieldError]]:
     if decoded.unknown or body.duplicates or decoded.errors:
         report_unknown(kind, decoded.unknown, body, context)
         check_types(kind, decoded.errors)

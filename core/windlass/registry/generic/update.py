@@ -27,7 +27,7 @@ from windlass.registry.current import Current, attempt, confirm, load
 from windlass.registry.errors import conflict, invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
 from windlass.registry.generic.create import create
-from windlass.registry.generic.decoding import decode_whole, redecode
+from windlass.registry.generic.decoding import decode_whole, decode_without_spec, redecode
 from windlass.registry.generic.managedfields import Recorder, split_managers, update_recorder
 from windlass.registry.generic.objectmeta import (
     carry_over,
@@ -66,8 +66,11 @@ async def update(backend: Backend, context: RequestContext, target: Target, body
     """Replace an object or its status. Create a missing object if the kind allows that."""
     bare, sent = split_managers(body)
     context.large = body.large
-    stored = await load(backend, target, fresh=False) if target.kind.third_party else None
-    proposed, errors = await decode_whole(backend, target.kind, bare, context, stored.obj if stored else None)
+    if _is_status_alone(target, bare.value) and not body.large:
+        proposed, errors = decode_without_spec(target.kind, bare, context)
+    else:
+        stored = await load(backend, target, fresh=False) if target.kind.third_party else None
+        proposed, errors = await decode_whole(backend, target.kind, bare, context, stored.obj if stored else None)
     require_name(proposed, target.name)
     place(target.kind, proposed, target.namespace, target.name)
     creates = target.kind.strategy.allow_create_on_update and not target.subresource
@@ -83,6 +86,12 @@ async def update(backend: Backend, context: RequestContext, target: Target, body
         return new, list(errors)
 
     return await modify(backend, context, target, replacement, view=read_only)
+
+
+def _is_status_alone(target: Target, sent: object) -> bool:
+    """Return whether a write to a built-in kind's status leaves out the spec, as those of workloads do."""
+    lacks_spec = isinstance(sent, dict) and "spec" not in sent
+    return lacks_spec and target.subresource == "status" and bool(struct_of(target.kind.schema))
 
 
 async def _create_missing(backend: Backend, context: RequestContext, target: Target, body: Body) -> Written:
@@ -141,7 +150,7 @@ def _in_normal_form(target: Target, current: Current, proposed: Obj) -> Current:
     It may have been stored with other defaults. A spec that the update leaves as it is needs no such work.
     """
     spec = current.obj.get("spec")
-    keeps_spec = proposed.get("spec") == spec
+    keeps_spec = proposed.get("spec") == spec or _is_status_alone(target, proposed)
     if (keeps_spec and target.subresource == "status") or not struct_of(target.kind.schema):
         return current
     normal = with_current_defaults(target.kind, current.obj, spec if keeps_spec else None)

@@ -21,6 +21,7 @@ from windlass_controllers.ownership import (
     matching_owners,
 )
 from windlass_controllers.pods import phase_of
+from windlass_controllers.workloads import without_spec
 
 RECREATING = "recreating"
 TICK_SECONDS = 0.001
@@ -151,7 +152,8 @@ class DeploymentController(KeyedController):
             deployment = {**deployment, "metadata": {**deployment["metadata"], "annotations": annotations}}
         elif is_same_status(deployment.get("status"), status):
             return
-        written = await self._client.update(DEPLOYMENTS, {**deployment, "status": status}, subresource="status")
+        body = {**without_spec(deployment), "status": status}
+        written = await self._client.update(DEPLOYMENTS, body, subresource="status")
         self._expected_own.wrote(key, written)
 
     async def _create(self, key: str, deployment: Obj, plan: DeploymentPlan) -> bool:

@@ -149,6 +149,29 @@ async def test_status_and_main_endpoints_do_not_clobber_each_other(api, make):
 
 
 @pytest.mark.parametrize(
+    ("status", "code"),
+    [({"replicas": 2}, 200), ({"replicas": 2, "unheardOf": 1}, 200), ({"replicas": -1}, 422), ({"replicas": "2"}, 400)],
+)
+async def test_a_status_update_has_the_same_result_without_the_spec(api, make, status, code):
+    whole = await api.ok("POST", DEPLOYMENTS, make.deployment()) | {"status": status}
+    whole["metadata"]["annotations"] = {"revision": "2"}
+    alone = {key: value for key, value in whole.items() if key != "spec"}
+    expected = await api.call("PUT", f"{DEPLOYMENTS}/web/status?dryRun=All", whole)
+    found = await api.call("PUT", f"{DEPLOYMENTS}/web/status?dryRun=All", alone)
+    assert found.status == code
+    assert (found.json, found.warnings) == (expected.json, expected.warnings)
+
+
+async def test_a_status_update_without_the_spec_decodes_no_spec(api, make, monkeypatch):
+    created = await api.ok("POST", DEPLOYMENTS, make.deployment())
+    for name in ("with_current_defaults", "redecode", "decode_whole"):
+        monkeypatch.delattr(f"windlass.registry.generic.update.{name}")
+    body = {"metadata": created["metadata"], "status": {"replicas": 2}}
+    updated = await api.ok("PUT", f"{DEPLOYMENTS}/web/status", body)
+    assert (updated["spec"], updated["status"]) == (created["spec"], {"replicas": 2})
+
+
+@pytest.mark.parametrize(
     ("kind", "body"),
     [
         ("merge-patch", {"data": {"key": None, "new": "1"}}),

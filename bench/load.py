@@ -17,6 +17,7 @@ import uvloop
 
 END_OF_HEADERS = b"\r\n\r\n"
 JSON = "application/json"
+CONNECT_ATTEMPTS = 3
 
 
 class Connection(asyncio.Protocol):
@@ -77,9 +78,9 @@ class Connection(asyncio.Protocol):
         self.send()
 
     def connection_lost(self, error):
-        for waited in (self.greeted, self.done):
-            if not waited.done():
-                waited.set_exception(error or ConnectionError("the server closed the connection"))
+        waited = self.done if self.greeted.done() else self.greeted
+        if not waited.done():
+            waited.set_exception(error or ConnectionError("the server closed the connection"))
 
 
 async def run(
@@ -112,18 +113,30 @@ async def run(
         failures += status >= 300
 
     loop = asyncio.get_running_loop()
-    made = await asyncio.gather(
-        *(loop.create_connection(lambda: Connection(take, record), host, port, ssl=context) for _ in range(clients))
-    )
-    # Clients keep their connections. In TLS 1.3 the server still verifies the client's certificate when the client is
-    # done: sixty-four of these at once would be the 99th percentile of what follows, so each has one answer first.
-    for _, protocol in made:
+
+    async def connect():
+        _, protocol = await loop.create_connection(lambda: Connection(take, record), host, port, ssl=context)
+        # In TLS 1.3 the server still verifies the client's certificate when the client is done. Sixty-four of these at
+        # once would be the 99th percentile of what follows, so each connection has one response first. It must not wait
+        # for the other handshakes: the server closes a connection that sends no request within ten seconds.
         protocol.greet()
-    await asyncio.gather(*(protocol.greeted for _, protocol in made))
+        await protocol.greeted
+        return protocol
+
+    async def connect_with_retries():
+        """On a starved machine, either side can miss those ten seconds. The clock has not started yet."""
+        for _ in range(CONNECT_ATTEMPTS - 1):
+            try:
+                return await connect()
+            except ConnectionError as error:
+                print(f"port {port}: connecting again after {error!r}", file=sys.stderr)
+        return await connect()
+
+    protocols = await asyncio.gather(*(connect_with_retries() for _ in range(clients)))
     started = time.perf_counter()
-    for _, protocol in made:
+    for protocol in protocols:
         protocol.send()
-    await asyncio.gather(*(protocol.done for _, protocol in made))
+    await asyncio.gather(*(protocol.done for protocol in protocols))
     elapsed = time.perf_counter() - started
     latencies.sort()
     return {

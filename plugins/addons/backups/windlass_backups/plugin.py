@@ -82,6 +82,7 @@ class _NodeWorker:
 
     def __init__(self, context: NodeContext) -> None:
         self._state_dir = context.state_dir
+        self._key_hints: dict[tuple[str, str], str] = {}
 
     def is_needed(self, pod: ObjView) -> bool:
         return TASK in (pod["metadata"].get("annotations") or ())
@@ -89,7 +90,7 @@ class _NodeWorker:
     async def run(self, node: Any) -> None:
         from windlass_backups.node.worker import Worker  # noqa: PLC0415
 
-        await Worker(node, self._state_dir).run()
+        await Worker(node, self._state_dir, self._key_hints).run()
 
 
 @hookimpl

@@ -5,6 +5,8 @@ its tasks. It learns that a task was cancelled when the task's status is rejecte
 """
 
 import asyncio
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from windlass import ApiError, Obj, WindlassError
@@ -18,6 +20,7 @@ from windlass_backups.node.commands import Commands
 from windlass_backups.node.restore import restore
 from windlass_backups.node.task import RETRY_SECONDS, Task, TaskError, WithdrawnError
 from windlass_backups.restic.errors import ResticError
+from windlass_backups.restic.locations import PASSWORD
 from windlass_hostlib.copying.mirror import remove_mirrors
 
 # Of each kind, so that no restore waits for backups.
@@ -27,10 +30,14 @@ log = get_logger(__name__)
 
 
 class Worker:
-    """One period of work, from the first task until none is left."""
+    """One period of work, from the first task until none is left.
 
-    def __init__(self, node: WorkerNode, state_dir: Path) -> None:
+    `key_hints` outlasts it, and has the ID of the nodes' key by a repository's URL and password.
+    """
+
+    def __init__(self, node: WorkerNode, state_dir: Path, key_hints: dict[tuple[str, str], str]) -> None:
         self._node = node
+        self._key_hints = key_hints
         self._cache = state_dir / "cache"
         self._mirrors = state_dir / "mirrors"
         self._commands = Commands(node, state_dir / "commands")
@@ -114,6 +121,12 @@ class Worker:
         async with slots:
             await task.report({"phase": Phase.RUNNING, "reason": None, "message": None})
             repository = await task.open_repository(self._cache)
+            login = (repository.url, repository.secret.get(PASSWORD, ""))
+            repository = replace(repository, key_hint=self._key_hints.get(login, ""))
             if task.resource == RESTORES:
                 return await restore(task, repository, self._mirrors)
-            return await self._backups.back_up(task, repository)
+            result = await self._backups.back_up(task, repository)
+            if not repository.key_hint:  # listing the keys takes a lock, which a restore must not need
+                with suppress(ResticError):  # the backup is stored, and the next one only takes longer
+                    self._key_hints[login] = await repository.current_key()
+            return result

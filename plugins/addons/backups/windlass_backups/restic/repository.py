@@ -84,6 +84,8 @@ class Repository:
     secret: Mapping[str, str] = field(repr=False)
     cache: Path | None = None
     lock_wait_seconds: float = LOCK_WAIT_SECONDS
+    key_hint: str = ""
+    """The key that restic tries first. Each key that it tries costs a run of scrypt. A wrong hint is no error."""
 
     async def exists(self) -> bool:
         """Return whether there is a repository at the URL. One that the password does not open is an error."""
@@ -104,6 +106,17 @@ class Repository:
         """Let a second password open the repository."""
         with ExitStack() as files:
             await self._run(Command(["key", "add", f"--new-password-file={anonymous_file(files, password)}"]))
+
+    async def current_key(self) -> str:
+        """Return the ID of the key that the password opens, for `key_hint`. It does not wait for locks."""
+        lines: list[bytes] = []
+        command = Command(["key", "list", "--json"], on_line=lines.append, stall_seconds=QUERY_STALL_SECONDS)
+        await replace(self, lock_wait_seconds=0)._run(command)  # noqa: SLF001 - the same class
+        try:
+            (key_id,) = (key["id"] for key in json.loads(lines[-1]) if key["current"])
+        except (ValueError, LookupError) as error:
+            raise failure("Failed", f"cannot read its list of keys: {error}") from error
+        return str(key_id)
 
     async def backup(
         self,
@@ -271,18 +284,19 @@ class Repository:
     async def _run(self, command: Command) -> None:
         """Run a command. While the repository is locked, remove the stale locks and try again."""
         cache = "--no-cache" if self.cache is None else f"--cache-dir={self.cache}"
+        options = [cache, f"--key-hint={self.key_hint}"]
         deadline = time.monotonic() + self.lock_wait_seconds
         backoff = Backoff(1, 31)
         while True:
             try:
-                return await run(self.url, self.secret, replace(command, arguments=[cache, *command.arguments]))
+                return await run(self.url, self.secret, replace(command, arguments=[*options, *command.arguments]))
             except ResticError as error:
                 # The lock may be stale, so the first failure is retried even with no time to wait.
                 has_timed_out = backoff.attempts > 0 and time.monotonic() > deadline
                 if error.reason != "Locked" or has_timed_out:
                     raise
             await asyncio.sleep(backoff.next_seconds() - 1)  # the first retry is immediate
-            await run(self.url, self.secret, Command([cache, "unlock"]))
+            await run(self.url, self.secret, Command([*options, "unlock"]))
 
 
 def _backup_arguments(series: str, tags: Mapping[str, str]) -> list[str]:

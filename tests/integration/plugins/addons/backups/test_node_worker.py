@@ -31,6 +31,7 @@ from windlass_backups.names import (
 )
 from windlass_backups.node import block_devices
 from windlass_backups.node.worker import MAX_CONCURRENT, Worker
+from windlass_backups.restic.errors import failure
 from windlass_backups.restic.repository import Repository
 from windlass_backups.tags import backup_of
 
@@ -57,6 +58,7 @@ class Node:
         self.by_name, self.steps, self.hanging = {}, [], set()
         self.changed = asyncio.Event()
         self.thresholds = (0, 0)
+        self.key_hints = {}
 
     async def _get(self, resource, *arguments):
         if resource == PERSISTENTVOLUMECLAIMS:  # the API has neither the claims nor the pods that allow reading them
@@ -118,7 +120,7 @@ class Node:
         return Assigned(self.admin, resource, name)
 
     async def work(self):
-        await Worker(self, self.directory / "state").run()
+        await Worker(self, self.directory / "state", self.key_hints).run()
 
     async def run(self, claim, /, snapshot_id="", **status):
         task = await self.assign(claim, snapshot_id, **status)
@@ -177,6 +179,21 @@ async def test_a_volume_in_use_is_paused_between_the_commands_and_restored(node)
     restored = describe_tree(node.directory / "new")
     del restored["lost+found"]
     assert restored == describe_tree(source)
+
+
+async def test_after_its_first_backup_a_node_tries_only_its_own_key(node):
+    fill(node.directory / "data")
+    snapshot_id = (await node.run("data"))["snapshotID"]
+    for digit in "0123456789abcdef":
+        (node.directory / "repository/keys" / (digit * 64)).write_text("restic fails if it tries this key")
+    assert (await node.run("data"))["phase"] == "Succeeded"
+    assert (await node.run("new", snapshot_id))["phase"] == "Succeeded"
+
+
+async def test_a_backup_succeeds_if_the_keys_cannot_be_listed(node, monkeypatch):
+    monkeypatch.setattr(Repository, "current_key", AsyncMock(side_effect=failure("Locked", "")))
+    assert (await node.run("data"))["phase"] == "Succeeded"
+    assert node.key_hints == {}
 
 
 async def test_a_restore_needs_its_namespaces_snapshot_and_an_empty_unused_volume(node):

@@ -114,7 +114,7 @@ async def test_worker_takes_each_unfinished_task_once(tmp_path):
     node = node_with(APPLICATION, pod("holder", {}, annotations={names.TASK: "new"}))
     tasks = [pod("new", {}, {"phase": "Assigned"}), pod("done", {}, {"phase": "Succeeded"})]
     node.client = SimpleNamespace(list=AsyncMock(side_effect=[{"items": []}, {"items": tasks}] * 2))
-    worker = Worker(node, tmp_path)
+    worker = Worker(node, tmp_path, {})
     assert worker._announcements() == {("holder", "new")}
     assert [[task.uid for task in await worker._new_tasks()] for _ in range(2)] == [["new"], []]
 

@@ -174,6 +174,11 @@ async def test_a_new_repository_gets_a_second_key(tmp_path):
     assert len(files_in(repository, "keys")) == 2
 
 
+async def test_the_hint_of_a_removed_key_is_ignored(repository):
+    (key,) = files_in(repository, "keys")
+    assert key.name.startswith(await replace(repository, key_hint="0" * 64).current_key())
+
+
 async def test_failures_are_classified(repository, source, tmp_path, monkeypatch):
     missing = replace(repository, url=str(tmp_path / "unmounted"))
     assert not await missing.exists()

@@ -34,6 +34,7 @@ from windlass.config import load_config
 from windlass.config.interpreter import OWN_PYTHON
 from windlass.config.option_files import read_options
 from windlass.errors import ConfigError, PluginError
+from windlass.gc_tuning import seldom_collecting
 from windlass.logs import silenced
 from windlass.plugin import hookspecs
 from windlass.plugin.isolation.startup import HungError, call_with_deadline
@@ -56,6 +57,7 @@ kubeconfig_option = click.option(
 def plugins(context: click.Context) -> None:
     """List, check, create, install and uninstall plugins."""
     context.with_resource(silenced())  # plugin errors are part of the output, so they are not logged as well
+    context.with_resource(seldom_collecting())  # these commands mostly import
 
 
 def _loaded(config_path: Path | None) -> PluginManager:

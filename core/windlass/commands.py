@@ -96,7 +96,7 @@ def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> PluginMa
     return plugins
 
 
-def plugin_options(plugin: str) -> Callable[[Callable[..., Any]], Callable[..., None]]:
+def plugin_options(plugin: str, *, light: bool = False) -> Callable[[Callable[..., Any]], Callable[..., None]]:
     """Pass a command of the named plugin those of these arguments that it declares, and add their options.
 
     - `client`: a `Client`, which is closed afterwards. The command must be `async def`.
@@ -104,6 +104,8 @@ def plugin_options(plugin: str) -> Callable[[Callable[..., Any]], Callable[..., 
     - `config`: the plugin's validated configuration section.
     - `plugins`: the loaded plugins, as a `PluginManager`.
     - `data_dir`: the local cluster's `DataDir`.
+
+    With `light`, the client is that of `Connection.run_light`, and the command starts faster.
     """
 
     def decorate(command: Callable[..., Any]) -> Callable[..., None]:
@@ -125,7 +127,8 @@ def plugin_options(plugin: str) -> Callable[[Callable[..., Any]], Callable[..., 
                 offered["config"] = plugins.section(plugin)
             call = functools.partial(command, **arguments, **{name: offered[name] for name in wanted & offered.keys()})
             if "client" in wanted:
-                offered["connection"].run(lambda client: call(client=client))
+                run_with_client = offered["connection"].run_light if light else offered["connection"].run
+                run_with_client(lambda client: call(client=client))
             else:
                 call()
 

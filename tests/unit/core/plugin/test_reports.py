@@ -2,7 +2,9 @@
 
 from importlib import import_module
 
+import click
 import pytest
+from click.testing import CliRunner
 
 from tests.support.command_line import run_windlass
 from windlass.apis.resources import PLUGINREPORTS
@@ -176,6 +178,19 @@ class TestWithOneNode:
             ["save", "--plugins-dir", tmp_path, *options, "--kubeconfig", str(windlass_cluster.kubeconfig)], raises=True
         )
         assert windlass_cluster.get("configmaps", "saved")["data"] == {"a": "10.7.0.0/16"}
+
+
+@pytest.mark.windlass(controllers=[], scheduler=False)
+@pytest.mark.parametrize(("light", "transport"), [(False, "HttpTransport"), (True, "LightTransport")])
+def test_a_command_chooses_its_transport(windlass_cluster, light, transport):
+    @click.command()
+    @plugin_options("any", light=light)
+    async def show(client):
+        await client.list(PLUGINREPORTS)
+        click.echo(type(client.transport).__name__)
+
+    result = CliRunner().invoke(show, ["--kubeconfig", str(windlass_cluster.kubeconfig)], catch_exceptions=False)
+    assert result.stdout == f"{transport}\n"
 
 
 def test_a_command_with_a_client_must_be_async():

@@ -21,7 +21,7 @@ PROGRESS_SECONDS = 2.0
 OUTAGE_SECONDS = 60.0
 """How long a wait outlasts an unreachable API server. A control plane may have failed with the node."""
 
-connected = plugin_options("windlass-backups")
+connected = plugin_options("windlass-backups", light=True)
 namespace_option = click.option("-n", "--namespace", default="", help="Namespace.  [default: the context's]")
 timeout_option = click.option(
     "--timeout", "timeout_seconds", type=Seconds(), help="How long to wait.  [default: no limit]"

@@ -1,4 +1,4 @@
-"""Backups, restores, moves and clones of a volume whose pod runs. It needs restic and kubectl."""
+"""Backups, restores, moves and clones of a volume whose pod runs. It needs restic."""
 
 import itertools
 import json
@@ -7,8 +7,7 @@ import shutil
 import tempfile
 import time
 from contextlib import contextmanager
-from functools import partial
-from pathlib import Path
+from functools import cache, partial
 
 from feature_costs.clusters import WINDLASS, command_cpu_ms, running_cluster, servers_of
 from feature_costs.row import Row
@@ -58,60 +57,75 @@ class Site:
         cluster.windlass(
             "volumes", "repository", "add", "main", f"{self.home}/repository", f"--password-file={password}"
         )
-        cluster.kubectl("patch", "backuprepository/main", "--type=merge", '--patch={"spec": {"includeCluster": false}}')
+        patch = {"spec": {"includeCluster": False}}
+        path = cluster.api.path("backuprepository", name="main")
+        cluster.api.request("PATCH", path, patch, **{"Content-Type": "application/merge-patch+json"})
         standard = cluster.get("storageclass", "standard")
         cluster.create("", standard | {"metadata": {"name": "other"}})
         options = (f"--repo={self.home}/plain", f"--password-file={password}", f"--cache-dir={self.home}/restic")
         self.restic = partial(command_cpu_ms, "restic", *options)
         self.restic("init")
+        self.volume = cache(self._create_volume)  # the rows share them, and the cluster's purge deletes all claims
 
     def cost_of(self, *command, **options):
         return command_cpu_ms(*command, servers=servers_of(self.cluster), env=self.cluster.environment, **options)
 
-    @contextmanager
-    def volume(self, write, size):
-        """Yield the name of a claim that a pod uses, and a directory with the same files. Both have a backup."""
+    def _create_volume(self, write, size):
+        """Return the name of a claim that a pod uses, and a directory with the same files. Both have a backup."""
         name = f"data-{next(numbers)}"
         self.cluster.create("default", claim(name), user_of(name))
+        directory = self.home / name
+        directory.mkdir()
+        write(directory, size)
         self.cluster.wait_rolled_out("default", name)
         volume = self.cluster.get("pv", self.cluster.get("pvc", name)["spec"]["volumeName"])
-        with tempfile.TemporaryDirectory(dir=self.home) as directory:
-            write(Path(directory), size)
-            shutil.copytree(directory, volume["spec"]["local"]["path"], dirs_exist_ok=True)
-            time.sleep(TICK_NANOSECONDS / 1e9)  # a newer file is always copied again
-            self.cluster.windlass("volumes", "backup", name)
-            self.restic("backup", directory)
-            yield name, directory
-        self.remove(name)
+        shutil.copytree(directory, volume["spec"]["local"]["path"], dirs_exist_ok=True)
+        time.sleep(TICK_NANOSECONDS / 1e9)  # a newer file is always copied again
+        self.cluster.windlass("volumes", "backup", name)
+        self.restic("backup", directory)
+        return name, directory
 
-    def remove(self, name):
-        self.cluster.kubectl("delete", f"deployment/{name}", f"pvc/{name}", "--ignore-not-found")
-
-    def plain_restore(self):
+    def plain_restore(self, directory):
         with tempfile.TemporaryDirectory(dir=self.home) as target:
-            return self.restic("restore", "latest", "--verify", f"--target={target}")
+            return self.restic("restore", "latest", f"--path={directory}", "--verify", f"--target={target}")
 
 
 @contextmanager
 def unchanged_backup(site, write, size):
-    with site.volume(write, size) as (name, directory):
-        yield [partial(site.cost_of, WINDLASS, "volumes", "backup", name), partial(site.restic, "backup", directory)]
+    name, directory = site.volume(write, size)
+    yield [partial(site.cost_of, WINDLASS, "volumes", "backup", name), partial(site.restic, "backup", directory)]
 
 
 @contextmanager
 def restore(site, size):
-    def ours():
-        target = f"restored-{next(numbers)}"
-        cost = site.cost_of(WINDLASS, "volumes", "restore", name, "--to", target)
-        site.remove(target)
-        return cost
+    name, directory = site.volume(write_large_files, size)
 
-    with site.volume(write_large_files, size) as (name, _):
-        yield [ours, site.plain_restore]
+    def ours():
+        return site.cost_of(WINDLASS, "volumes", "restore", name, "--to", f"restored-{next(numbers)}")
+
+    yield [ours, partial(site.plain_restore, directory)]
+
+
+@contextmanager
+def clone(site, size):
+    name, directory = site.volume(write_large_files, size)
+
+    def ours():
+        target = f"clone-{next(numbers)}"
+        objects = [claim(target, dataSource={"kind": "PersistentVolumeClaim", "name": name}), user_of(target)]
+        manifest = "\n---\n".join(map(json.dumps, objects))
+        return site.cost_of(WINDLASS, "apply", "-f", "-", "--wait", input=manifest.encode())
+
+    def theirs():
+        with tempfile.TemporaryDirectory(dir=site.home) as target:
+            return command_cpu_ms("cp", "-a", directory, target)
+
+    yield [ours, theirs]
 
 
 @contextmanager
 def move(site, size):
+    name, directory = site.volume(write_large_files, size)
     classes = itertools.cycle(("other", "standard"))
 
     def ours():
@@ -121,28 +135,10 @@ def move(site, size):
 
     def theirs():
         """As in a move, the files are new to restic, and a second backup follows once the writer has stopped."""
-        return site.restic("backup", "--force", directory) + site.restic("backup", directory) + site.plain_restore()
+        backups = site.restic("backup", "--force", directory) + site.restic("backup", directory)
+        return backups + site.plain_restore(directory)
 
-    with site.volume(write_large_files, size) as (name, directory):
-        yield [ours, theirs]
-
-
-@contextmanager
-def clone(site, size):
-    def ours():
-        target = f"clone-{next(numbers)}"
-        objects = [claim(target, dataSource={"kind": "PersistentVolumeClaim", "name": name}), user_of(target)]
-        manifest = "\n---\n".join(map(json.dumps, objects))
-        cost = site.cost_of(WINDLASS, "apply", "-f", "-", "--wait", input=manifest.encode())
-        site.remove(target)
-        return cost
-
-    def theirs():
-        with tempfile.TemporaryDirectory(dir=site.home) as target:
-            return command_cpu_ms("cp", "-a", directory, target)
-
-    with site.volume(write_large_files, size) as (name, directory):
-        yield [ours, theirs]
+    yield [ours, theirs]
 
 
 def rows():
@@ -153,5 +149,6 @@ def rows():
         yield Row("`volumes backup`, unchanged large files", 20, "MB", "ms CPU", "restic", large)
         yield Row("`volumes backup`, unchanged small files", 1000, "files", "ms CPU", "restic", small)
         yield Row("`volumes restore`", 20, "MB", "ms CPU", "restic", partial(restore, site))
-        yield Row("`volumes move`", 20, "MB", "ms CPU", "restic", partial(move, site))
         yield Row("A clone, and the start of its pod", 20, "MB", "ms CPU", "cp", partial(clone, site))
+        # Last, because it changes the class of the shared claims.
+        yield Row("`volumes move`", 20, "MB", "ms CPU", "restic", partial(move, site))

@@ -11,8 +11,8 @@ import pytest
 from windlass.plugin.hostfs import trees
 from windlass_hostlib.copying import passes as passes_module
 from windlass_hostlib.copying import program
-from windlass_hostlib.copying.baseline import Baseline
-from windlass_hostlib.copying.passes import Passes, key_of
+from windlass_hostlib.copying.baseline import UNSETTLED, Baseline, Stored
+from windlass_hostlib.copying.passes import Listing, Passes, key_of
 
 
 @pytest.fixture
@@ -103,3 +103,17 @@ def test_live_passes_stop_after_one_that_finds_no_change(passes, monkeypatch):
     monkeypatch.setattr(Passes, "_unchanged", lambda self, key, _: self.listing.inodes.get(key))
     program._converge(passes, Baseline({}))
     assert program.time.monotonic.call_count == 4
+
+
+def test_a_baseline_vouches_only_for_settled_files():
+    files = {"old": Stored("settled", 5, 0, 0, 0), "new": Stored("fresh", UNSETTLED, 0, 0, 0)}
+    assert Baseline(files).settled_ctimes() == {"settled": 5}
+
+
+def test_what_has_vanished_during_a_live_pass_has_not_moved(passes):
+    passes.run_live()
+    listing = passes.listing
+    ((root, _, key),) = listing.entries
+    entries = [("deleted directory", "file", key), (root, "deleted", "unknown key"), *listing.entries]
+    baseline = Baseline({"place": Stored(key, 5, 0, 0, 0)})
+    assert baseline.find_moved(Listing(root, listing.inodes, entries)) == set()

@@ -172,6 +172,7 @@ async def test_a_new_repository_gets_a_second_key(tmp_path):
     await repository.add_key("second")
     await replace(repository, secret={"password": "second"}).initialize()
     assert len(files_in(repository, "keys")) == 2
+    assert await repository.current_key() != await replace(repository, secret={"password": "second"}).current_key()
 
 
 async def test_the_hint_of_a_removed_key_is_ignored(repository):

@@ -114,6 +114,6 @@ def rows():
     with running_cluster() as cluster, plain_registry(cluster.data_dir.parent) as registry_pid:
         cluster.wait(is_listening)
         site = Site(cluster, registry_pid)
-        yield Row("`images push`, new", 10, "MB", "ms CPU", "skopeo", partial(first_push, site))
-        yield Row("`images push`, unchanged", 10, "MB", "ms CPU", "skopeo", partial(unchanged_push, site))
-        yield Row("A pull, and the start of its pod", 10, "MB", "ms CPU", "skopeo and tar", partial(pull, site))
+        yield Row("`images push`, new", 5, "MB", "ms CPU", "skopeo", partial(first_push, site))
+        yield Row("`images push`, unchanged", 5, "MB", "ms CPU", "skopeo", partial(unchanged_push, site))
+        yield Row("A pull, and the start of its pod", 5, "MB", "ms CPU", "skopeo and tar", partial(pull, site))

@@ -44,6 +44,7 @@ def cost_in_new_environment(*arguments):
         (packages,) = Path(home).glob("lib/*/site-packages")
         (packages / "outer.pth").write_text(f"import site; site.addsitedir({sysconfig.get_path('purelib')!r})\n")
         environment = os.environ | {"WINDLASS_DATA_DIR": f"{home}/data", "PIP_NO_INDEX": "1"}
+        environment.pop("PYTHONDONTWRITEBYTECODE", None)
         return command_cpu_ms(f"{home}/bin/python", "-P", "-m", *arguments, env=environment)
 
 

@@ -9,7 +9,6 @@ import tomllib
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from email import message_from_string
 from importlib import metadata
 from pathlib import Path
 from typing import Self
@@ -113,13 +112,9 @@ def read_packages(path: Iterable[str], files: Iterable[PluginFile] = ()) -> dict
 
 
 def _package_of(distribution: metadata.Distribution) -> Package:
-    # `Distribution.metadata` would also parse the README that follows the fields. The last is an old `.egg-info` file.
-    text = distribution.read_text("METADATA") or distribution.read_text("PKG-INFO") or distribution.read_text("") or ""
-    fields = message_from_string(text.partition("\n\n")[0])
+    fields = distribution.metadata
     name = canonicalize_name(fields.get_all("Name", [""])[0], validate=True)
-    requires = fields.get_all("Requires-Dist", [])
-    if not requires and distribution.read_text("requires.txt"):
-        requires = distribution.requires or []
+    requires = fields.get_all("Requires-Dist") or distribution.requires or ()
     plugins = [entry.name for entry in distribution.entry_points.select(group=PROJECT)]
     version = fields.get_all("Version", ["0"])[0]
     return Package(name, version, requires, plugins, fields.get_all("Provides-Extra", []), distribution)

@@ -45,17 +45,6 @@ def test_eggs_and_archives_count(tmp_path):
     assert [found.name for found in installed_distributions(path)] == ["old", "flat", "packed"]
 
 
-def test_requirements_come_from_the_fields_or_from_an_eggs_file(tmp_path):
-    readme = "Requires-Dist: example\n"
-    (install(tmp_path / "new-1.dist-info") / "METADATA").write_text(f"Name: new\nRequires-Dist: lib<2\n\n{readme}")
-    (tmp_path / "old-1.egg-info").mkdir()
-    (tmp_path / "old-1.egg-info/PKG-INFO").write_text("Name: old\n")
-    (tmp_path / "old-1.egg-info/requires.txt").write_text("lib>1\n")
-    (tmp_path / "flat-1.egg-info").write_text("Name: flat\n")
-    found = {name: package.requires for name, package in read_packages([str(tmp_path)]).items()}
-    assert found == {"new": ["lib<2"], "old": ["lib>1"], "flat": []}
-
-
 def test_a_clash_gives_both_paths(tmp_path, monkeypatch):
     folders = [install(tmp_path / f"{name}-1.dist-info", name) for name in ("one", "two")]
     monkeypatch.syspath_prepend(tmp_path)

@@ -14,7 +14,6 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.config import load_config
 from windlass.errors import ConfigError, UnusableStoreError
-from windlass.gc_tuning import seldom_collecting
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
 from windlass.serving.api_servers import MEMORY, remembered_servers
@@ -85,7 +84,6 @@ class StoreAccess:
             if code != 0:
                 raise ConfigError(f"the API server at {server} is running; run `{STOP}` on every control plane first")
 
-    @seldom_collecting()
     def load_plugins(self) -> PluginManager:
         """Load the plugins as the API server does. Raises PluginError and ConfigError."""
         plugins = PluginManager(load_config(self.config).plugins)

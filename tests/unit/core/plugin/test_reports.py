@@ -2,9 +2,7 @@
 
 from importlib import import_module
 
-import click
 import pytest
-from click.testing import CliRunner
 
 from tests.support.command_line import run_windlass
 from windlass.apis.resources import PLUGINREPORTS
@@ -13,6 +11,22 @@ from windlass.errors import ForbiddenError, InvalidError, PluginError
 from windlass.plugin.reports import compare_reports
 from windlass.version import __version__, commit, describe
 
+SHOWING = """
+import click
+from windlass import hookimpl
+from windlass.apis.resources import CONFIGMAPS
+from windlass.commands import plugin_options
+
+@click.command("{name}")
+@plugin_options("any", light={light})
+async def transport(client):
+    await client.list(CONFIGMAPS)
+    click.echo(type(client.transport).__name__)
+
+@hookimpl
+def register_commands():
+    return [transport]
+"""
 SAVING = """
 import click
 from windlass import hookimpl
@@ -179,18 +193,12 @@ class TestWithOneNode:
         )
         assert windlass_cluster.get("configmaps", "saved")["data"] == {"a": "10.7.0.0/16"}
 
-
-@pytest.mark.windlass(controllers=[], scheduler=False)
-@pytest.mark.parametrize(("light", "transport"), [(False, "HttpTransport"), (True, "LightTransport")])
-def test_a_command_chooses_its_transport(windlass_cluster, light, transport):
-    @click.command()
-    @plugin_options("any", light=light)
-    async def show(client):
-        await client.list(PLUGINREPORTS)
-        click.echo(type(client.transport).__name__)
-
-    result = CliRunner().invoke(show, ["--kubeconfig", str(windlass_cluster.kubeconfig)], catch_exceptions=False)
-    assert result.stdout == f"{transport}\n"
+    @pytest.mark.parametrize(("light", "transport"), [(False, "HttpTransport"), (True, "LightTransport")])
+    def test_a_command_chooses_its_transport(self, windlass_cluster, tmp_path, light, transport):
+        name = transport.lower()  # the process keeps the commands that it has loaded
+        (tmp_path / f"{name}.py").write_text(SHOWING.format(name=name, light=light))
+        options = ["--plugins-dir", tmp_path, "--data-dir", tmp_path, "--kubeconfig", windlass_cluster.kubeconfig]
+        assert run_windlass([name, *options], raises=True).stdout == f"{transport}\n"
 
 
 def test_a_command_with_a_client_must_be_async():

@@ -35,8 +35,8 @@ IS_INCREMENTAL = sys.version_info < (3, 14, 5)
 """Whether automatic collections and `gc.collect(1)` also mark old objects, which can take as long as a full one."""
 DAEMON_THRESHOLDS = (YOUNG_IN_BLOCKS if IS_INCREMENTAL else DAEMON_YOUNG, 0, 2**31 - 1)
 """Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
-YOUNG_INTERVAL_SECONDS = 0.03
-"""For informers, which keep dozens of containers for each object."""
+YOUNG_INTERVAL_SECONDS = 0.15
+"""For informers, which keep dozens of containers for each object. A shorter interval costs more CPU time."""
 
 # The next interval after one in which the loop used less CPU time than this. Waking is most of an idle daemon's work.
 IDLE_INTERVAL_SECONDS = 0.3

@@ -86,7 +86,7 @@ def pod(cluster, *command):
     cluster.kubectl("run", name, "--image=host", "--command", "--", *command)
     cluster.wait(lambda: cluster.logs("default", name, tailLines="1") == "end\n")
     yield name
-    cluster.kubectl("delete", "pod", name, "--now", "--wait=false")
+    cluster.kubectl("delete", "pod", name, "--now")  # its CPU time must not vanish during the next measurement
 
 
 def succeeds(function, *arguments):

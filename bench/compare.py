@@ -13,11 +13,12 @@ import os
 import statistics
 import sys
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import uvloop
 from harness import control_planes
-from harness.rows import stall
+from harness.rows import apply, stall
 from servers import ROUNDS, clean_up_on_sigterm
 from versus import add_row_options, chosen_rows, prepare
 
@@ -37,6 +38,8 @@ def cpu_ms(plane):
 
 async def measure(planes, row, size):
     """Return the CPU time of each control plane in each round, until its controllers are idle again."""
+    if row is apply:  # a manager that lags would skip first versions, and so take less CPU time
+        row = partial(apply, settles=True)
     rounds = []
     for number in range(ROUNDS):
         before = [cpu_ms(plane) for plane in planes]

@@ -49,7 +49,7 @@ async def patch(plane, namespace, size):
     return await plane.rate([plane.request("PATCH", path, body, **headers) for path, body in patches.items()])
 
 
-async def apply(plane, namespace, size):
+async def apply(plane, namespace, size, *, settles=False):
     """Server-side apply of a Deployment, new and then changed, /s"""
 
     def request(name, serial):
@@ -58,7 +58,12 @@ async def apply(plane, namespace, size):
         return plane.request("PATCH", path, body, content_type="application/apply-patch+yaml")
 
     passes = [[request(f"app-{n}", f"{n}.{version}") for n in range(size // 5)] for version in (1, 2)]
-    return statistics.harmonic_mean([await plane.rate(requests) for requests in passes])
+    rates = []
+    for requests in passes:
+        if settles and rates:
+            await plane.settle()
+        rates.append(await plane.rate(requests))
+    return statistics.harmonic_mean(rates)
 
 
 async def custom(plane, namespace, size):

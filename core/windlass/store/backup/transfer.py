@@ -124,7 +124,8 @@ async def _write_changes(
             if isinstance(item, Change) and item.revision <= until and is_wanted(item.key):
                 put = item.type is ChangeType.PUT
                 value = item.value if put else b""
-                writer.write(Record(PUT if put else DELETE, item.key, value, item.revision))
+                record = Record(PUT if put else DELETE, item.key, value, item.revision)
+                await _in_thread(partial(writer.write, record))
             if item.revision >= until:
                 return
 

@@ -7,7 +7,7 @@ from typing import Any
 import falcon
 import falcon.asgi
 import orjson
-from prometheus_client import CollectorRegistry, generate_latest
+from prometheus_client import CollectorRegistry
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
@@ -26,7 +26,7 @@ from windlass_hostagent.server.logs import stream
 from windlass_hostagent.server.lookup import Lookup, newest
 from windlass_hostagent.server.rotation import Rotation
 from windlass_hostagent.server.sockets import Sockets
-from windlass_hostagent.server.stats import PROMETHEUS_TEXT, Stats, expose
+from windlass_hostagent.server.stats import Stats, expose
 from windlass_hostagent.server.streams import StreamRoutes
 from windlass_hostagent.server.workers import WorkerRoutes
 from windlass_hostagent.stats.collector import StatsCollector
@@ -54,8 +54,7 @@ class AgentInfo:
 
     async def on_get_metrics(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with the agent's Prometheus metrics."""
-        resp.data = generate_latest(self._registry)
-        resp.content_type = PROMETHEUS_TEXT
+        await expose(resp, list(self._registry.collect()))
 
     async def on_get_probes(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with the Prometheus metrics of the containers' probes."""

@@ -12,7 +12,7 @@ from windlass.registry.conversion import convert
 from windlass.registry.errors import not_found
 from windlass.registry.generic import applying, create, delete, reading, scale, update
 from windlass.registry.generic.continuation import Snapshots
-from windlass.registry.generic.patching import patch_transform, sees_managers
+from windlass.registry.generic.patching import can_multiply, patch_transform, sees_managers
 from windlass.registry.namespaces.finalize import finalize
 from windlass.registry.options import Body, DeleteOptions, ListOptions, Patch, RequestContext, Target, Written
 
@@ -61,6 +61,7 @@ class Registry:
         if patch.media_type == APPLY_PATCH:
             return applying.apply_patch(self.backend, context, target, patch)
         transform = patch_transform(self.kind, context, patch)
+        context.large = context.large or can_multiply(patch)
         view = update.with_managers if sees_managers(patch) else update.read_only
         return update.modify(self.backend, context, target, transform, view=view)
 

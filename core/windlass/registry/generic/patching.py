@@ -54,6 +54,12 @@ def patch_transform(kind: KindDefinition, context: RequestContext, patch: Patch)
     return transform
 
 
+def can_multiply(patch: Patch) -> bool:
+    """Return whether a short patch may give a large result. Each `copy` can double the object."""
+    steps = patch.body.value if isinstance(patch.body.value, list) else ()
+    return any(isinstance(step, dict) and step.get("op") == "copy" for step in steps)
+
+
 def sees_managers(patch: Patch) -> bool:
     """Return whether a patch may read or write the managed fields."""
     body = patch.body.value

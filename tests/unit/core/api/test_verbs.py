@@ -1,11 +1,12 @@
 """Create, get, update, patch, delete on the generic handler."""
 
 import asyncio
+import threading
 from unittest.mock import AsyncMock
 
 import pytest
 
-from windlass.registry.generic import update
+from windlass.registry.generic import patching, update
 
 CMS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -146,6 +147,23 @@ async def test_status_and_main_endpoints_do_not_clobber_each_other(api, make):
     assert (status["status"]["replicas"], status["spec"]["replicas"]) == (2, 3)
     main = await api.patch(f"{DEPLOYMENTS}/web", {"status": {"replicas": 7}, "spec": {"replicas": 4}})
     assert (main["status"]["replicas"], main["spec"]["replicas"]) == (2, 4)
+
+
+@pytest.mark.parametrize(("operation", "is_on_loop"), [("move", True), ("copy", False)])
+async def test_a_patch_that_can_multiply_an_object_runs_in_a_thread(api, monkeypatch, operation, is_on_loop):
+    threads = []
+    real = patching.apply_json_patch
+
+    def recording(*arguments):
+        threads.append(threading.current_thread())
+        return real(*arguments)
+
+    monkeypatch.setattr(patching, "apply_json_patch", recording)
+    await api.ok("POST", CMS, {"metadata": {"name": "a"}, "data": {"x": "1"}})
+    steps = [{"op": operation, "from": "/data/x", "path": "/data/y"}]
+    patched = await api.ok("PATCH", f"{CMS}/a", steps, headers={"content-type": "application/json-patch+json"})
+    assert patched["data"]["y"] == "1"
+    assert (threads == [threading.current_thread()]) == is_on_loop
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ GUARD_EXIT_SECONDS = 2.0
 def freezer_file(container: ContainerStatus) -> str:
     """Return the file that freezes a running container. Raises RuntimeDriverError."""
     groups = container_groups(container.pid, container.id)
-    if "freezer" in groups:
+    if container.id in groups.get("freezer", ""):  # beside version 2, the kernel may list an unused freezer
         file = f"{CGROUPS}/freezer{groups['freezer']}/{freezer.V1_FILE}"
     else:
         file = f"{CGROUPS}{groups.get('', '')}/{freezer.V2_FILE}"

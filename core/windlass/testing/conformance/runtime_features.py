@@ -39,7 +39,7 @@ def _group_of(pid: int, parent: str) -> str:
 def _freezer_of(pid: int, container_id: str) -> tuple[Path, str, str]:
     """Return the file that freezes a container, and the values that freeze and thaw it."""
     groups = container_groups(pid, container_id)
-    if "freezer" in groups:
+    if container_id in groups.get("freezer", ""):
         return Path(f"{CGROUPS}/freezer{groups['freezer']}/freezer.state"), "FROZEN", "THAWED"
     return Path(f"{CGROUPS}{groups['']}/cgroup.freeze"), "1", "0"
 

@@ -35,7 +35,20 @@ def confirm(question: str, *, details: str = "", err: bool = True) -> None:
     with _asking():
         if details and has_missed_details:
             click.echo(escaped(details), err=True)
-        click.confirm(escaped(question), abort=True, err=True)
+        try:
+            is_confirmed = click.confirm(escaped(question), err=True)
+        except click.Abort:
+            _suggest_yes()
+            raise
+    if not is_confirmed:
+        raise click.Abort
+
+
+def _suggest_yes() -> None:
+    """Name the option that a script needs, after standard input has ended without a reply."""
+    context = click.get_current_context(silent=True)
+    if context is not None and "yes" in context.params and not is_interactive():
+        click.echo("\nThere is no terminal to reply on. To confirm, pass --yes.", err=True)
 
 
 def require_consent(question: str, *, details: str = "", err: bool = True) -> None:

@@ -7,7 +7,9 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import Mock
 
+import click
 import pytest
+from click.testing import CliRunner
 
 from tests.support.command_line import run_windlass
 from tests.support.terminal import CTRL_C, CTRL_D, on_terminal
@@ -58,6 +60,19 @@ def test_a_script_replies_on_standard_input(command, reply, exit_code):
     result = run_windlass(command(lambda: confirm("Well", details="printed before")), stdin=reply)
     assert result.stderr.startswith("Well [y/N]")
     assert result.exit_code == exit_code
+
+
+@pytest.mark.parametrize(
+    ("option", "reply", "is_named"), [("--yes", "", True), ("--yes", "n\n", False), ("--all", "", False)]
+)
+def test_a_script_without_a_reply_learns_the_option(option, reply, is_named):
+    @click.command()
+    @click.option(option, is_flag=True)
+    def ask(**_):
+        confirm("Well")
+
+    result = CliRunner().invoke(ask, input=reply)
+    assert ("pass --yes" in result.stderr, result.exit_code) == (is_named, 1)
 
 
 def test_closed_input_is_no_consent(command):

@@ -130,8 +130,7 @@ def previous_release(application: Application, records: Sequence[Obj]) -> Obj:
 
     A rollback has the state of its target, so a second one goes further back, and not to what the first has left.
     """
-    effective = [record for record in records if record["status"]["phase"] not in WITHOUT_EFFECT]
-    current = _origin(records, effective[-1]["spec"]["number"]) if effective else 0
+    current = _current_number(records)
     successful = [record for record in records if record["status"]["phase"] in SUCCESSFUL]
     earlier = [record for record in successful if record["spec"]["number"] < current]
     last = records[-1]
@@ -151,6 +150,19 @@ def previous_release(application: Application, records: Sequence[Obj]) -> Obj:
             f"{application.name} has no successful release before {current}; see `windlass releases {application}`"
         )
     return earlier[-1]
+
+
+def failed_since(records: Sequence[Obj], number: int) -> list[int]:
+    """Return the numbers of the failed releases between a release and the current one."""
+    current = _current_number(records)
+    failed = [record["spec"]["number"] for record in records if record["status"]["phase"] == "Failed"]
+    return [one for one in failed if number < one < current]
+
+
+def _current_number(records: Sequence[Obj]) -> int:
+    """Return the release whose state the cluster has, or 0."""
+    effective = [record for record in records if record["status"]["phase"] not in WITHOUT_EFFECT]
+    return _origin(records, effective[-1]["spec"]["number"]) if effective else 0
 
 
 def _origin(records: Sequence[Obj], number: int) -> int:

@@ -13,7 +13,7 @@ from windlass.client.access.waiting import BlockingClock
 from windlass.client.manifests import ObjectResult, ReleaseOptions, roll_back
 from windlass.client.rollout import wait_until_ready
 from windlass.commands import Scope, Seconds, scoped_command, show_results
-from windlass_cli.release_history import find_one, numbered, previous_release
+from windlass_cli.release_history import failed_since, find_one, numbered, previous_release
 
 WITHOUT_CHANGE = ("unchanged", "skipped", "kept", "absent")
 
@@ -56,6 +56,11 @@ def rollback(  # noqa: PLR0913 - one per option
     )
     run = scope.connection.run_without_loop
     plan = run(partial(request, dry_run=True))
+    if number is None:  # a failed release may have become healthy later, so the user can expect it
+        for failed in failed_since(records, target["spec"]["number"]):
+            click.echo(
+                f"Skipping the failed release {failed}. To use it, run `windlass rollback {application} {failed}`."
+            )
     click.echo(f"Plan to return to {goal}, in namespace {application.namespace}:")
     show_results([result for result in plan if result.action != "unchanged"], dry_run=True)
     changes = [f"{result.label} {result.action}" for result in plan if result.action not in WITHOUT_CHANGE]

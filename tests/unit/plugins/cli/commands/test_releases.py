@@ -8,7 +8,7 @@ from tests.support.terminal import on_terminal
 from tests.unit.plugins.apiserver.releases.conftest import Shop, secret, server, settings
 from windlass import WindlassError
 from windlass.client.manifests import ApplySet, ReleaseOptions
-from windlass_cli.release_history import Application, previous_release
+from windlass_cli.release_history import Application, failed_since, previous_release
 
 
 @pytest.fixture
@@ -50,6 +50,14 @@ def history(text):
 )
 def test_the_default_target(releases, expected):
     assert previous_release(Application("prod", "shop"), history(releases))["spec"]["number"] == expected
+
+
+@pytest.mark.parametrize(
+    ("releases", "expected"),
+    [("Ready Failed Undone Ready", [2]), ("Ready Failed", []), ("Ready Ready Failed Ready>2", [])],
+)
+def test_the_failed_releases_that_a_rollback_skips(releases, expected):
+    assert failed_since(history(releases), 1) == expected
 
 
 @pytest.mark.parametrize(

@@ -88,7 +88,7 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
         failed = _send_to_nodes(server, context, archive, list(architectures))
         sys.exit(1 if failed else 0)
     # First, because a node notes which copy the cluster has when an archive arrives.
-    problem = _store_in_cluster(archive, data_dir)
+    problem = store_in_cluster(archive, data_dir)
     chosen = [*targets.matching, *targets.doubtful]
     for node, architecture in architectures.items():
         if node not in chosen:
@@ -104,7 +104,7 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
     sys.exit(1 if is_lost or (failed and targets.matching) else 0)
 
 
-def _store_in_cluster(archive: Path, data_dir: DataDir) -> str:
+def store_in_cluster(archive: Path, data_dir: DataDir) -> str:
     """Run `images push --imported`, which belongs to an add-on. Return why the cluster has no copy, or ''."""
     ctx = click.get_current_context()
     try:

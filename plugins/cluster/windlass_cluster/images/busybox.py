@@ -8,7 +8,7 @@ import ssl
 import subprocess
 import tarfile
 import tempfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
 from windlass.apimachinery.meta import is_ready
@@ -50,14 +50,21 @@ def other_nodes(nodes: Iterable[Obj]) -> list[str]:
     ]
 
 
-def ensure_busybox(server: str, context: ssl.SSLContext, nodes: Iterable[str]) -> None:
-    """Import the image on each node that has none of that name. Raises ConfigError and ImagesError."""
+def ensure_busybox(
+    server: str, context: ssl.SSLContext, nodes: Sequence[str], store_copy: Callable[[Path], object] | None = None
+) -> None:
+    """Import the image on each node that has none of that name. Raises ConfigError and ImagesError.
+
+    `store_copy` gets the archive first, unless a node has an image of that name: a copy would replace the user's own.
+    """
     missing = [node for node in nodes if not _has_image(server, context, node)]
     if not missing:
         return
     with tempfile.NamedTemporaryFile(suffix=".tar", dir=staging_directory()) as file:
         file.write(busybox_archive())
         file.flush()
+        if store_copy is not None and len(missing) == len(nodes):
+            store_copy(Path(file.name))
         for node in missing:
             send_archive(server, context, node, Path(file.name))
 

@@ -65,8 +65,18 @@ def test_watches_beyond_the_limit_of_a_single_process_are_named(check):
 def test_a_long_report_is_not_cut_by_the_earlier_release(check, monkeypatch):
     monkeypatch.setattr(conflicts, "CHECKS", [lambda _survey: ["x" * 500] * 7])
     error = check()
-    assert error.splitlines() == [conflicts.HEADING, *["- " + "x" * 500] * 3, "- 4 more, which the next attempt names"]
+    *shown, last = error.splitlines()
+    assert shown == [conflicts.HEADING, *["- " + "x" * 500] * 3]
+    assert last.startswith("- 4 more.")
     assert len(error) <= 2000
+
+
+def test_a_long_report_names_a_file_with_all_messages(check, monkeypatch, tmp_path):
+    messages = [letter * 500 for letter in "abcdefg"]
+    monkeypatch.setattr(conflicts, "CHECKS", [lambda _survey: messages])
+    full_report = tmp_path / "logs/new-defaults.txt"
+    assert f"Read all of them in {full_report} first" in check()
+    assert full_report.read_text().splitlines() == [conflicts.HEADING, *(f"- {message}" for message in messages)]
 
 
 def test_a_change_of_plugins_is_not_checked(check, tmp_path):

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
+from pathlib import Path
 
 from packaging.version import Version
 
@@ -41,8 +42,9 @@ CHECKS: list[Callable[[Survey], Iterator[str]]] = [
 ]
 HEADING = f"the defaults of {RELEASE} would stop running work, so nothing was changed:"
 """The earlier release prints it as the cause of a failed `plugins check`."""
-MAX_CHARACTERS = 1800
-"""Of the messages together. The earlier release shows only the last 2,000 characters of the whole report."""
+MAX_CHARACTERS = 1900
+"""Of the printed report. The earlier release shows only the last 2,000 characters of the check's output."""
+FULL_REPORT = "new-defaults.txt"
 
 
 def find_conflicts(data_dir: DataDir) -> Iterator[str]:
@@ -57,18 +59,25 @@ def find_conflicts(data_dir: DataDir) -> Iterator[str]:
         survey = Survey(cluster, data_dir, api)
         found = [message for check in CHECKS for message in check(survey)]
     if found:
-        yield from _report(found)
+        yield from _report(found, data_dir.logs / FULL_REPORT)
 
 
-def _report(messages: Sequence[str]) -> Iterator[str]:
-    yield HEADING
-    length = 0
-    for number, message in enumerate(messages):
-        length += len(message)
-        if number and length > MAX_CHARACTERS:
-            yield f"- {len(messages) - number} more, which the next attempt names"
-            return
-        yield f"- {message}"
+def _report(messages: Sequence[str], full_report: Path) -> list[str]:
+    """Return the lines to print. If some messages do not fit, write all of them to the file `full_report`."""
+    lines = [HEADING, *(f"- {message}" for message in messages)]
+    if len("\n".join(lines)) <= MAX_CHARACTERS:
+        return lines
+    full_report.parent.mkdir(exist_ok=True)
+    full_report.write_text("\n".join(lines) + "\n", encoding="utf-8")
+    advice = f"Read all of them in {full_report} first, because an annotation accepts every change for its object"
+    shown = lines[:2]
+    for line in lines[2:]:
+        if len("\n".join([*shown, line, advice])) > MAX_CHARACTERS:
+            break
+        shown.append(line)
+    if len(shown) < len(lines):
+        shown.append(f"- {len(lines) - len(shown)} more. {advice}")
+    return shown
 
 
 def _has_defaults(cluster: Cluster, api: Api) -> bool:

@@ -88,6 +88,11 @@ def test_one_command_accepts_the_change_for_all_named_objects():
     )
 
 
+def test_the_advice_names_the_clients_that_a_new_policy_would_shut_out():
+    (message,) = check()
+    assert "must also list the server's clients in ann and outside the cluster" in message
+
+
 def test_each_remedy_ends_the_conflict():
     assert check()
     assert not check(joined=True)

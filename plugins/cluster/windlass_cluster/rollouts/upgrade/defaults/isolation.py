@@ -98,8 +98,9 @@ def _lost_clients(
     if clients:
         yield (
             f"namespace {name} of a user would be isolated, but {name_objects('pod', clients)} uses one of its "
-            f"servers. Admit the clients with a NetworkPolicy there, leave the namespace open with `kubectl label "
-            f"namespace {name} {HAS_USERS}=true`, or accept that with {how_to_accept('namespace', namespace)}"
+            "servers. Admit the clients with a NetworkPolicy there, which must also list the server's clients in "
+            f"{name} and outside the cluster. Or leave the namespace open with `kubectl label namespace {name} "
+            f"{HAS_USERS}=true`, or accept that with {how_to_accept('namespace', namespace)}"
         )
 
 

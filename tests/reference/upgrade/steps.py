@@ -61,19 +61,28 @@ def upgrade(cluster):
     key = cluster.server.host.data_dir / "state.key"
     cluster.server(f"rm -f before-upgrade.backup; windlass backup before-upgrade.backup --passphrase-file {key}")
     for machine in machines:
-        _, *lines = moving_lines(machine)
-        machine("\n".join(lines))
+        switch(machine)
     wait_for_version(cluster, __version__)
+
+
+def switch(machine):
+    """Let the machine's new environment take over."""
+    _, *lines = moving_lines(machine)
+    machine("\n".join(lines))
 
 
 def go_back(cluster):
     for machine in (cluster.worker, cluster.server):
-        for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
-            if "/pip " in line:
-                machine(f"ln -sf {machine.previous} {machine.command}")
-            else:
-                machine(line)
+        return_to_previous(machine)
     wait_for_version(cluster, cluster.previous_version)
+
+
+def return_to_previous(machine):
+    for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
+        if "/pip " in line:
+            machine(f"ln -sf {machine.previous} {machine.command}")
+        else:
+            machine(line)
 
 
 def as_user(cluster, user, command):

@@ -10,8 +10,8 @@ from windlass.cli.own_commands import OWN_COMMANDS
 def command(monkeypatch):
     """Add a function to the built-in commands, and return its name."""
 
-    def add(function):
-        monkeypatch.setitem(OWN_COMMANDS, "example", click.Command("example", callback=function))
+    def add(function, *options):
+        monkeypatch.setitem(OWN_COMMANDS, "example", click.Command("example", callback=function, params=list(options)))
         return "example"
 
     return add

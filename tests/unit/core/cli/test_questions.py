@@ -9,7 +9,6 @@ from unittest.mock import Mock
 
 import click
 import pytest
-from click.testing import CliRunner
 
 from tests.support.command_line import run_windlass
 from tests.support.terminal import CTRL_C, CTRL_D, on_terminal
@@ -65,13 +64,9 @@ def test_a_script_replies_on_standard_input(command, reply, exit_code):
 @pytest.mark.parametrize(
     ("option", "reply", "is_named"), [("--yes", "", True), ("--yes", "n\n", False), ("--all", "", False)]
 )
-def test_a_script_without_a_reply_learns_the_option(option, reply, is_named):
-    @click.command()
-    @click.option(option, is_flag=True)
-    def ask(**_):
-        confirm("Well")
-
-    result = CliRunner().invoke(ask, input=reply)
+def test_a_script_without_a_reply_learns_the_option(command, option, reply, is_named):
+    name = command(lambda **_: confirm("Well"), click.Option([option], is_flag=True))
+    result = run_windlass(name, stdin=reply)
     assert ("pass --yes" in result.stderr, result.exit_code) == (is_named, 1)
 
 

@@ -12,7 +12,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import images
-from windlass_cluster.commands.images import _store_in_cluster, human_size, rows_of
+from windlass_cluster.commands.images import human_size, rows_of, store_in_cluster
 from windlass_cluster.images.upload import ImagesError
 
 NODES = {"items": [{"metadata": {"name": "n1"}}, {"metadata": {"name": "n2"}}]}
@@ -32,7 +32,7 @@ def run(tmp_path, monkeypatch):
         stored.append(archive)
         return run.problem
 
-    monkeypatch.setattr(images, "_store_in_cluster", store_in_cluster)
+    monkeypatch.setattr(images, "store_in_cluster", store_in_cluster)
 
     def run(*arguments):
         return run_windlass(["images", *arguments, "--data-dir", str(tmp_path)])
@@ -92,7 +92,7 @@ def test_an_import_without_a_copy_in_the_cluster_says_what_will_not_happen(run, 
 
 @pytest.mark.parametrize("setting", ['blocked = ["windlass-images"]', 'disabled = ["commands/images push"]'])
 def test_an_import_works_without_the_add_on(run, nodes, tmp_path, monkeypatch, setting):
-    monkeypatch.setattr(images, "_store_in_cluster", _store_in_cluster)
+    monkeypatch.setattr(images, "store_in_cluster", store_in_cluster)
     (tmp_path / "windlass.toml").write_text(f"[plugins]\n{setting}\n")
     recorded = {"config": str(tmp_path / "windlass.toml")}
     monkeypatch.setattr("windlass.cli.plugin_commands.recorded_options", lambda _data_dir: recorded)

@@ -2,6 +2,11 @@
 
 A time runs from the request until the containers' processes exist, as /proc shows them. So the clock is the same for
 all, no side is slowed down by polling, and none is charged for how late its API reports a container.
+
+- The cluster's start is timed from the first command until the node is ready, with dockerd already running.
+- A rolling update replaces ten containers at a time, with no surge, no delay and no minimum healthy time.
+- Memory and CPU include every process except the workloads, such as dockerd, containerd, shims and log collectors. With
+  Docker, a pod is two containers, and a Swarm task is one. By default, Nomad runs helper processes for every task.
 """
 
 import os

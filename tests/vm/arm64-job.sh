@@ -27,7 +27,7 @@ seccomp() {
         outcome custom 'unshare -U true' | grep -x allowed && outcome custom 'mkdir /made' | grep -x denied
 }
 
-memory_limit() { windlass exec deployment/hello -- cat /sys/fs/cgroup/memory.max | grep -x 33554432 && oom_kill; }
+memory_limit() { windlass exec filtered -c default -- cat /sys/fs/cgroup/memory.max | grep -x 33554432 && oom_kill; }
 
 down_leaves_no_cgroup() { windlass down --purge --yes && [ ! -e /sys/fs/cgroup/kubepods ]; }
 

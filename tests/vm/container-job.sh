@@ -50,7 +50,11 @@ pushed_image() {
         eventually eval "windlass logs pushed | grep 'from the laptop'"
 }
 
-limits() { in_pod 'cat /sys/fs/cgroup/memory.max' | grep -x 33554432 && oom_kill && eventually kubectl top node; }
+limits() {
+    windlass apply -f tests/vm/sized.yaml --wait &&
+        kubectl exec sized -- cat /sys/fs/cgroup/memory.max | grep -x 67108864 && kubectl delete pod sized &&
+        oom_kill && eventually kubectl top node
+}
 
 user_namespace() {
     windlass apply -f tests/vm/confined.yaml --wait && [ "$(stat -c %u "/proc/$(pgrep -xf 'sleep 86398')")" -gt 65535 ] &&

@@ -8,6 +8,7 @@ spec:
     - name: default
       image: busybox:local
       command: [sleep, "86400"]
+      resources: {limits: {memory: 32Mi}}
       securityContext: {seccompProfile: {type: RuntimeDefault}}
     - name: custom
       image: busybox:local

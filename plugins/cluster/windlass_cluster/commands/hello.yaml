@@ -38,4 +38,3 @@ spec:
             - containerPort: 8080
           resources:
             requests: {cpu: 10m, memory: 8Mi}
-            limits: {cpu: 200m, memory: 32Mi}

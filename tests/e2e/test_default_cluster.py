@@ -116,16 +116,18 @@ def test_up_avoids_the_lan_and_is_not_degraded(machine):
         server.accept()[0].close()
 
 
-def test_hello_runs_without_kubectl_or_a_registry(machine):
-    printed = machine.windlass("hello").stdout
-    assert printed.count("Hello from Windlass, this is hello-") == 3
-    assert str(ROOT) not in printed.replace(str(machine.data_dir), "")
-
-
 def test_doctor_finds_the_pod_network_working(machine):
     output = machine.windlass("doctor", check=False).stdout
     for check in ("ranges", "pod to pod", "pod to Service", "pod to DNS", "pod to API"):
         assert re.search(f"^ok +{check}", output, re.MULTILINE), output
+    copies = machine.windlass("images", "list", "--imported").stdout
+    assert re.search(r"/busybox:local +linux/", copies), copies
+
+
+def test_hello_runs_without_kubectl_or_a_registry(machine):
+    printed = machine.windlass("hello").stdout
+    assert printed.count("Hello from Windlass, this is hello-") == 3
+    assert str(ROOT) not in printed.replace(str(machine.data_dir), "")
 
 
 def test_guestbook_pods_talk_through_services(machine):

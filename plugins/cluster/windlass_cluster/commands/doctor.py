@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing
 from dataclasses import asdict
 from datetime import UTC, datetime
+from functools import partial
 
 import click
 
@@ -24,6 +25,7 @@ from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.api import Api, error_message, read_nodes
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands.images import store_or_warn
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.clients import check_clients
 from windlass_cluster.doctor.connectivity import check_connectivity
@@ -239,7 +241,7 @@ def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Fin
             await client.close()
 
     try:
-        ensure_busybox(cluster.server, admin_context(data_dir), nodes)
+        ensure_busybox(cluster.server, admin_context(data_dir), nodes, partial(store_or_warn, data_dir=data_dir))
         return asyncio.run(probe())
     except asyncio.CancelledError:
         raise click.Abort from None

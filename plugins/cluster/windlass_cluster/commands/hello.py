@@ -24,7 +24,7 @@ from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.images import store_in_cluster
+from windlass_cluster.commands.images import store_or_warn
 from windlass_cluster.doctor.degradations import is_unisolated
 from windlass_cluster.images.busybox import ARCHITECTURE, ensure_busybox, other_nodes, usable_nodes
 
@@ -71,7 +71,7 @@ def hello(data_dir: DataDir) -> None:
         raise ConfigError(f"no cluster is running in {data_dir.root}; start one with `windlass up`")
     as_processes = is_unisolated(cluster, nodes)
     if cluster.runtime != "hollow" and not as_processes:
-        store_copy = partial(store_in_cluster, data_dir=data_dir)  # for the machines that join later
+        store_copy = partial(store_or_warn, data_dir=data_dir)
         ensure_busybox(cluster.server, admin_context(data_dir), usable_nodes(nodes), store_copy)
     kubeconfig = data_dir.kubeconfig("admin")
     manifest = _manifest_for_processes(cluster.node_name) if as_processes else _manifest_for_containers(nodes)

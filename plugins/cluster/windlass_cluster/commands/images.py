@@ -20,13 +20,13 @@ from windlass.errors import ConfigError, NotFoundError, WindlassError
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import images_group
+from windlass_cluster.images.copies import no_copy_warning, read_copies
 from windlass_cluster.images.platforms import choose_targets
 from windlass_cluster.images.upload import ImagesError, images_path, send_archive
 
 CONCURRENT_UPLOADS = 4
 """All uploads pass through the API server."""
 PUSHED_PATH = "/apis/images.windlass.dev/v1/namespaces/{}/pushedimages"
-IMPORTED_PATH = "/v2/_imported"
 AS_TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 UNITS = ("B", "kB", "MB", "GB", "TB")
 
@@ -96,8 +96,7 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
     failed = _send_to_nodes(server, context, archive, chosen) if chosen else []
     is_on_a_node = len(failed) < len(chosen)
     if problem and (is_on_a_node or not chosen):
-        consequence = "a node that joins later, is off or loses an image will not get it"
-        click.echo(f"warning: {consequence}, because the cluster has no copy: {problem}", err=True)
+        click.echo(no_copy_warning(problem), err=True)
     if failed and not problem and targets.matching:
         click.echo("a node that has failed fetches the cluster's copy as soon as it can", err=True)
     is_lost = bool(problem) and not is_on_a_node
@@ -115,6 +114,12 @@ def store_in_cluster(archive: Path, data_dir: DataDir) -> str:
     except WindlassError as error:
         return str(error)
     return ""
+
+
+def store_or_warn(archive: Path, data_dir: DataDir) -> None:
+    """Give the cluster a copy of an archive's images, or print why it has none."""
+    if problem := store_in_cluster(archive, data_dir):
+        click.echo(no_copy_warning(problem), err=True)
 
 
 def _send_to_nodes(server: str, context: ssl.SSLContext, archive: Path, chosen: Sequence[str]) -> list[str]:
@@ -191,11 +196,7 @@ def list_images(
 
 
 def _list_imported(server: str, context: ssl.SSLContext, listings: Mapping[str, Any]) -> None:
-    code, body = fetch(server, IMPORTED_PATH, context, timeout=30)
-    if code not in (200, 404):  # without the plugin windlass-images, only the nodes have imported images
-        raise ImagesError(f"cannot list the cluster's copies: {error_message(code, body)}")
-    items = json.loads(body)["items"] if code == 200 else []
-    copies = {item["name"]: item for item in items if item["digests"]}
+    copies = read_copies(server, context)
     holders: dict[str, list[str]] = {name: [] for name in copies}
     for node, listing in listings.items():
         for name in listing.get("imported", ()):

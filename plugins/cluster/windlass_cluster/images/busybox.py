@@ -19,9 +19,11 @@ from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_cluster.api import error_message
 from windlass_cluster.hosts.host_network import find_program
+from windlass_cluster.images.copies import read_copies
 from windlass_cluster.images.upload import images_path, send_archive
 
 IMAGE = "busybox:local"
+NORMALIZED_NAME = f"docker.io/library/{IMAGE}"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 LIST_SECONDS = 60
 ELF_HEADERS_BYTES = 4096
@@ -55,10 +57,11 @@ def ensure_busybox(
 ) -> None:
     """Import the image on each node that has none of that name. Raises ConfigError and ImagesError.
 
-    `store_copy` gets the archive first, unless a node has an image of that name: a copy would replace the user's own.
+    `store_copy` gets the archive first, for the machines that join later. An image of that name may be the user's own,
+    so there is no copy if a node has one, and nothing is imported if the nodes can fetch one from the cluster.
     """
     missing = [node for node in nodes if not _has_image(server, context, node)]
-    if not missing:
+    if not missing or _cluster_has_copy(server, context):
         return
     with tempfile.NamedTemporaryFile(suffix=".tar", dir=staging_directory()) as file:
         file.write(busybox_archive())
@@ -69,12 +72,17 @@ def ensure_busybox(
             send_archive(server, context, node, Path(file.name))
 
 
+def _cluster_has_copy(server: str, context: ssl.SSLContext) -> bool:
+    copy = read_copies(server, context).get(NORMALIZED_NAME)
+    return copy is not None and not copy["digests"].keys().isdisjoint(("any", f"linux/{ARCHITECTURE}"))
+
+
 def _has_image(server: str, context: ssl.SSLContext, node: str) -> bool:
     code, body = fetch(server, images_path(node), context, timeout=60)
     if code != 200:
         raise ConfigError(f"cannot list the images of node {node}: {error_message(code, body)}")
     names = {name for item in json.loads(body)["items"] for name in item["names"]}
-    return not names.isdisjoint((IMAGE, f"docker.io/library/{IMAGE}"))  # some runtimes list the normalized name
+    return not names.isdisjoint((IMAGE, NORMALIZED_NAME))  # the runtimes differ in which they list
 
 
 def busybox_archive() -> bytes:

@@ -13,6 +13,7 @@ from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import images
 from windlass_cluster.commands.images import human_size, rows_of, store_in_cluster
+from windlass_cluster.images import copies
 from windlass_cluster.images.upload import ImagesError
 
 NODES = {"items": [{"metadata": {"name": "n1"}}, {"metadata": {"name": "n2"}}]}
@@ -24,7 +25,8 @@ def run(tmp_path, monkeypatch):
     Cluster("sqlite", "process", 6443, "n1", "127.0.0.1", "10.0.0.0/24").save(DataDir(tmp_path))
     monkeypatch.setattr(images, "admin_context", lambda _data_dir: None)
     answers = {"/api/v1/nodes": (200, json.dumps(NODES).encode())}
-    monkeypatch.setattr(images, "fetch", lambda _server, path, _context, timeout=0: answers[path])
+    for module in (images, copies):
+        monkeypatch.setattr(module, "fetch", lambda _server, path, _context, timeout=0: answers[path])
     (tmp_path / "app.tar").write_bytes(b"archive")
     stored = []
 

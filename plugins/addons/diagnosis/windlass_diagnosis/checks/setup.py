@@ -19,6 +19,7 @@ STARTING = ("", "ContainerCreating", "PodInitializing")
 FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 UNKNOWN_HANDLER = re.compile(r"does not serve the handler|no runtime for |unknown (or invalid )?runtime", re.IGNORECASE)
 """The words of the host agent, of containerd and of Docker."""
+NO_CONTROLLER = re.compile(r"this node has no cgroup controller (?P<controller>\w+); (?P<remedy>.+)")
 
 
 async def stuck(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
@@ -62,6 +63,10 @@ def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
         cause = f"The node does not have the runtime of its RuntimeClass {pod['spec'].get('runtimeClassName')}."
         fix = "Correct the class's `handler`, or add that runtime to the node."
         return Problem("UnknownRuntimeHandler", cause, fix, evidence)
+    if reason == "FailedCreatePodSandBox" and (missing := NO_CONTROLLER.search(message)):
+        cause = f"The node lacks the cgroup controller for the pod's {missing['controller']} limit."
+        fix = f"On the node, {missing['remedy']}."
+        return Problem("MissingCgroupController", cause, fix, evidence, grace_seconds=CERTAIN_SECONDS)
     if reason == "FailedCreatePodSandBox":
         fix = "Run `windlass doctor` on that node, and read `logs/hostagent.log` in its data directory."
         cause = "The node cannot set up the pod's sandbox or network."

@@ -9,6 +9,7 @@ FIXES = {
     "free space of the node's disk": "Make the program write smaller files and close them, or enlarge the node's disk.",
     "recreate the pod": "Recreate the pods that have the stale mount.",
     "does not exist or is not a directory": "Mount the volume's disk on the node, or restore its files. "
+    "If the claim has a volume backup, run `windlass volumes restore CLAIM --to CLAIM --overwrite`. "
     "To start empty, delete the claim and its pods.",
     "the node lacks": "Add what the node lacks.",
     "the server does not respond": CHECK_SERVER,

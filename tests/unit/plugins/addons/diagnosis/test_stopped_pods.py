@@ -11,6 +11,7 @@ from windlass.testing.clock import FakeClock
 from windlass_diagnosis.checks import setup
 from windlass_diagnosis.containers import containers_of
 from windlass_diagnosis.reader import ClusterReader
+from windlass_runtime.linux import cgroups
 
 CLOCK = FakeClock()
 MISSING = """MountVolume.SetUp failed for volume "data": path '/data' does not exist or is not a directory"""
@@ -48,6 +49,7 @@ async def explain(*states, unready_seconds=60, event_seconds=5, reason="FailedMo
 async def test_a_missing_volume_is_reported_with_its_fix(state, event_seconds):
     (problem,) = await explain(state, event_seconds=event_seconds)
     assert (problem.reason, problem.cause) == ("MountFailed", "Volume data cannot be mounted.")
+    assert "`windlass volumes restore CLAIM --to CLAIM --overwrite`" in problem.fix
     assert "To start empty, delete the claim and its pods." in problem.fix
     assert problem.evidence[-1] == "the volume uses the claim data-db-0"
 
@@ -62,6 +64,16 @@ async def test_an_unknown_handler_is_reported():
     (problem,) = await explain(LOST, reason="FailedCreatePodSandBox", message=message)
     assert problem.reason == "UnknownRuntimeHandler"
     assert problem.evidence[0].endswith(message)
+
+
+@pytest.mark.parametrize(("limit", "controller"), [("cpu_limit_millis", "cpu"), ("memory_limit_bytes", "memory")])
+async def test_a_missing_cgroup_controller_is_reported(tmp_path, limit, controller):
+    with pytest.raises(OSError, match="cannot enforce") as caught:
+        cgroups.create("pod", {limit: 200}, None, tmp_path)
+    (problem,) = await explain(LOST, reason="FailedCreatePodSandBox", message=str(caught.value))
+    assert problem.reason == "MissingCgroupController"
+    assert f"the pod's {controller} limit" in problem.cause
+    assert problem.fix == f"On the node, mount it at {tmp_path / controller}, or remove the limit."
 
 
 async def test_a_failure_from_before_the_last_exit_is_ignored():

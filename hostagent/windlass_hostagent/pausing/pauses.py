@@ -14,7 +14,7 @@ from pathlib import Path
 from windlass import Clock, RuntimeDriverError
 from windlass.aio import first, shielded
 from windlass.files import write_atomically
-from windlass.plugin.hostfs.cgroup_files import CGROUPS, container_groups
+from windlass.plugin.hostfs.cgroup_files import CGROUPS, container_groups, freezer_path
 from windlass.plugin.hostfs.daemons import starting_daemon
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.failpoints import fail_point
@@ -29,10 +29,7 @@ GUARD_EXIT_SECONDS = 2.0
 def freezer_file(container: ContainerStatus) -> str:
     """Return the file that freezes a running container. Raises RuntimeDriverError."""
     groups = container_groups(container.pid, container.id)
-    if container.id in groups.get("freezer", ""):  # beside version 2, the kernel may list an unused freezer
-        file = f"{CGROUPS}/freezer{groups['freezer']}/{freezer.V1_FILE}"
-    else:
-        file = f"{CGROUPS}{groups.get('', '')}/{freezer.V2_FILE}"
+    file = freezer_path(groups, container.id, CGROUPS)
     if container.id not in file or not Path(file).exists():
         raise RuntimeDriverError(
             f"container {container.name} cannot be paused, because it has no freezer cgroup of its own; "

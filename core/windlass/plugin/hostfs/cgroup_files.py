@@ -4,6 +4,7 @@ A process or a group may vanish at any time, so nothing raises.
 """
 
 import os
+from collections.abc import Mapping
 from pathlib import Path
 
 CGROUPS = Path("/sys/fs/cgroup")
@@ -49,3 +50,10 @@ def container_groups(pid: int, container_id: str, proc: Path = PROC) -> dict[str
         above, name, below = path.partition(container_id) if container_id else (path, "", "")
         found |= dict.fromkeys(controllers.split(","), above + name + below.partition("/")[0])
     return found
+
+
+def freezer_path(groups: Mapping[str, str], container_id: str, root: Path = CGROUPS) -> str:
+    """Return the file that would freeze a container, given its `container_groups`. Pure."""
+    if container_id in groups.get("freezer", ""):  # beside version 2, the kernel may list an unused freezer
+        return f"{root}/freezer{groups['freezer']}/freezer.state"
+    return f"{root}{groups.get('', '')}/cgroup.freeze"

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from windlass.errors import RuntimeDriverError
-from windlass.plugin.hostfs.cgroup_files import CGROUPS, container_groups
+from windlass.plugin.hostfs.cgroup_files import container_groups, freezer_path
 from windlass.plugin.interfaces.runtime import ContainerResources, Mount, RuntimeDriver
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, FeatureReporting, Resizing, Restriction
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS, RuntimeSubject
@@ -38,10 +38,8 @@ def _group_of(pid: int, parent: str) -> str:
 
 def _freezer_of(pid: int, container_id: str) -> tuple[Path, str, str]:
     """Return the file that freezes a container, and the values that freeze and thaw it."""
-    groups = container_groups(pid, container_id)
-    if container_id in groups.get("freezer", ""):
-        return Path(f"{CGROUPS}/freezer{groups['freezer']}/freezer.state"), "FROZEN", "THAWED"
-    return Path(f"{CGROUPS}{groups['']}/cgroup.freeze"), "1", "0"
+    file = Path(freezer_path(container_groups(pid, container_id), container_id))
+    return (file, "FROZEN", "THAWED") if file.name == "freezer.state" else (file, "1", "0")
 
 
 def _owner(path: str | Path) -> int:

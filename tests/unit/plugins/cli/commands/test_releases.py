@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.support.terminal import on_terminal
+from tests.support.waiting import wait_until
 from tests.unit.plugins.apiserver.releases.conftest import Shop, secret, server, settings
 from windlass import WindlassError
 from windlass.client.manifests import ApplySet, ReleaseOptions
@@ -102,6 +103,16 @@ def test_each_rollback_goes_further_back(shop):
     assert mode(shop) == "c"
     assert "Applied (rollback to 3)" in shop.user.ok("releases")
     assert "has no release 9, only 1, 2, 3, 4, 5, 6" in shop.user("rollback shop 9").err
+
+
+def test_a_skipped_release_is_named(shop):
+    shop.release(server(1))
+    shop.apply(server(2, is_broken=True), release=ReleaseOptions(records_readiness=True, timeout_seconds=1))
+    wait_until(lambda: "Failed" in shop.user.ok("releases"))
+    shop.release(server(3))
+    command = f"windlass rollback shop -n {shop.user.namespace} 2"
+    assert f"Skipping the failed release 2. To use it, run `{command}`." in shop.user.ok("rollback --dry-run")
+    assert "Skipping" not in shop.user.ok("rollback 1 --dry-run")
 
 
 def test_a_changed_secret_returns_only_on_request(shop):

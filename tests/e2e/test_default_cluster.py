@@ -121,11 +121,14 @@ def test_doctor_finds_the_pod_network_working(machine):
     for check in ("ranges", "pod to pod", "pod to Service", "pod to DNS", "pod to API"):
         assert re.search(f"^ok +{check}", output, re.MULTILINE), output
     copies = machine.windlass("images", "list", "--imported").stdout
-    assert re.search(r"/busybox:local +linux/", copies), copies
+    assert re.search(r"^busybox:local +linux/", copies, re.MULTILINE), copies
 
 
 def test_hello_runs_without_kubectl_or_a_registry(machine):
-    printed = machine.windlass("hello").stdout
+    machine.dockerd.docker("rmi", "--force", "busybox:local")  # the node fetches the copy that `doctor` has stored
+    done = machine.windlass("hello")
+    assert "the cluster keeps" not in done.stderr
+    printed = done.stdout
     assert printed.count("Hello from Windlass, this is hello-") == 3
     assert str(ROOT) not in printed.replace(str(machine.data_dir), "")
 

@@ -23,7 +23,6 @@ from windlass_cluster.images.copies import read_copies
 from windlass_cluster.images.upload import images_path, send_archive
 
 IMAGE = "busybox:local"
-NORMALIZED_NAME = f"docker.io/library/{IMAGE}"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 LIST_SECONDS = 60
 ELF_HEADERS_BYTES = 4096
@@ -73,7 +72,7 @@ def ensure_busybox(
 
 
 def _cluster_has_copy(server: str, context: ssl.SSLContext) -> bool:
-    copy = read_copies(server, context).get(NORMALIZED_NAME)
+    copy = read_copies(server, context).get(IMAGE)
     return copy is not None and not copy["digests"].keys().isdisjoint(("any", f"linux/{ARCHITECTURE}"))
 
 
@@ -82,7 +81,7 @@ def _has_image(server: str, context: ssl.SSLContext, node: str) -> bool:
     if code != 200:
         raise ConfigError(f"cannot list the images of node {node}: {error_message(code, body)}")
     names = {name for item in json.loads(body)["items"] for name in item["names"]}
-    return not names.isdisjoint((IMAGE, NORMALIZED_NAME))  # the runtimes differ in which they list
+    return not names.isdisjoint((IMAGE, f"docker.io/library/{IMAGE}"))  # some runtimes list the normalized name
 
 
 def busybox_archive() -> bytes:

@@ -12,7 +12,7 @@ PATH = "/v2/_imported"
 
 
 def read_copies(server: str, context: ssl.SSLContext) -> dict[str, Obj]:
-    """Return the copies by normalized name. Each has its `digests` by platform. Raises ImagesError."""
+    """Return the copies by name, such as `busybox:1`. Each has its `digests` by platform. Raises ImagesError."""
     code, body = fetch(server, PATH, context, timeout=30)
     if code == 404:  # without the plugin windlass-images, only the nodes have imported images
         return {}

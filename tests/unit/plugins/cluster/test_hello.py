@@ -32,7 +32,7 @@ def test_the_example_avoids_nodes_of_another_architecture():
 )
 def test_no_image_of_that_name_is_replaced(monkeypatch, holders, copied_for, receivers):
     sent = []
-    copies = {busybox.NORMALIZED_NAME: {"digests": {copied_for: "sha256:0"}}} if copied_for else {}
+    copies = {busybox.IMAGE: {"digests": {copied_for: "sha256:0"}}} if copied_for else {}
     monkeypatch.setattr(busybox, "busybox_archive", bytes)
     monkeypatch.setattr(busybox, "read_copies", lambda _server, _context: copies)
     monkeypatch.setattr(busybox, "_has_image", lambda _server, _context, name: name in holders)

@@ -208,7 +208,7 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
     else:
         names = usable_nodes(nodes)
         if names:
-            yield from _pods(cluster, data_dir, names[:MAX_PROBED_NODES])
+            yield from _pods(cluster, data_dir, names)
         untested = other_nodes(nodes)
         if untested:
             detail = f"not tested on {', '.join(untested)}: this machine's busybox is for another architecture"
@@ -224,7 +224,11 @@ def _why_no_nodes(cluster: Cluster, data_dir: DataDir) -> str:
     return f"the Nodes cannot be read from {cluster.server}: {error_message(code, body)}"
 
 
-def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Finding]:
+def _pods(cluster: Cluster, data_dir: DataDir, usable: Sequence[str]) -> list[Finding]:
+    nodes = usable[:MAX_PROBED_NODES]
+    # The cluster's copy reaches every node, and one that is not probed may have the user's own image of that name.
+    store_copy = partial(store_or_warn, data_dir=data_dir) if len(nodes) == len(usable) else None
+
     async def probe() -> list[Finding]:
         client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
         checking = asyncio.ensure_future(check_connectivity(client, nodes))
@@ -241,7 +245,7 @@ def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Fin
             await client.close()
 
     try:
-        ensure_busybox(cluster.server, admin_context(data_dir), nodes, partial(store_or_warn, data_dir=data_dir))
+        ensure_busybox(cluster.server, admin_context(data_dir), nodes, store_copy)
         return asyncio.run(probe())
     except asyncio.CancelledError:
         raise click.Abort from None

@@ -151,6 +151,20 @@ def test_sigterm_deletes_the_namespace(monkeypatch, tmp_path, during):
     assert deleted == ["temporary"]
 
 
+@pytest.mark.parametrize(("count", "stores_copy"), [(10, True), (11, False)])
+def test_the_cluster_gets_the_image_only_if_every_node_is_probed(monkeypatch, tmp_path, count, stores_copy):
+    calls = []
+
+    def ensure_busybox(_server, _context, nodes, store_copy):
+        calls.append((len(nodes), store_copy is not None))
+        raise ConfigError("no busybox")
+
+    monkeypatch.setattr(doctor, "admin_context", lambda _data_dir: None)
+    monkeypatch.setattr(doctor, "ensure_busybox", ensure_busybox)
+    doctor._pods(CLUSTER, DataDir(tmp_path), [f"n{number}" for number in range(count)])
+    assert calls == [(10, stores_copy)]
+
+
 def test_the_clocks_of_ready_nodes_are_compared_with_this_machines():
     times = {"right": "11:59:30", "fast": "13:00:00", "slow": "11:50:00", "off": "01:00:00"}
     leases = [

@@ -234,3 +234,14 @@ def test_small_parts():
     assert error_message(404, b'{"message": "gone"}') == "gone"
     assert error_message(500, b"") == "status 500"
     assert rows_of("n", [{"id": "x", "names": [], "sizeBytes": 1}]) == [("n", "<none>", "x", "1B")]
+
+
+def test_a_cluster_without_the_plugin_has_no_copies(run):
+    run.answers[copies.PATH] = (404, b"")
+    assert copies.read_copies("", None) == {}
+
+
+def test_copies_that_cannot_be_listed_are_not_taken_for_none(run):
+    run.answers[copies.PATH] = (503, b'{"message": "the store is down"}')
+    with pytest.raises(ImagesError, match=r"cannot list the cluster's copies: .*the store is down"):
+        copies.read_copies("", None)

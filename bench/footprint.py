@@ -27,10 +27,10 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import Records
 from windlass_runtime.linux import cgroups
 
-BOUNDS = {"process": (300, 350), "single": (150, 190)}
+BOUNDS = {"process": (260, 315), "single": (150, 190)}
 """For each of `orchestrators.SIDES`, the most MB when idle, and with or after the pods.
 
-Those of `process` guard today's figures, and those of `single` are targets.
+They are targets, and Python 3.14 misses them; docs/reference/benchmarks.md has the figures.
 """
 LIMIT_MB = {"process": 400, "single": 256}
 CONTAINERS_MB = 20
